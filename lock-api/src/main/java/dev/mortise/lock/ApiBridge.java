@@ -1,5 +1,7 @@
 package dev.mortise.lock;
 
+import dev.mortise.lock.internal.engine.ApiAccess;
+import dev.mortise.lock.internal.engine.LeaseControl;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;

@@ -2,6 +2,11 @@ package dev.mortise.lock;
 
 import com.google.errorprone.annotations.CheckReturnValue;
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.engine.Engine;
+import dev.mortise.lock.internal.engine.LeaseOptions;
+import dev.mortise.lock.internal.engine.Ticket;
+import dev.mortise.lock.internal.recipe.Term;
+import dev.mortise.lock.internal.recipe.TermThread;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;
 import java.time.Instant;

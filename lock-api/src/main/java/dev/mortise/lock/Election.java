@@ -2,6 +2,11 @@ package dev.mortise.lock;
 
 import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.engine.Engine;
+import dev.mortise.lock.internal.engine.EngineContext;
+import dev.mortise.lock.internal.engine.LeaseOptions;
+import dev.mortise.lock.internal.recipe.Inspection;
+import dev.mortise.lock.internal.recipe.Term;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Holder;
 import java.lang.System.Logger;

@@ -1,6 +1,7 @@
 package dev.mortise.lock;
 
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.engine.SystemTime;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Consistency;

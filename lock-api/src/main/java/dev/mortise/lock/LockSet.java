@@ -2,6 +2,12 @@ package dev.mortise.lock;
 
 import com.google.errorprone.annotations.CheckReturnValue;
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.engine.Engine;
+import dev.mortise.lock.internal.engine.EngineContext;
+import dev.mortise.lock.internal.engine.LeaseOptions;
+import dev.mortise.lock.internal.recipe.ReservationId;
+import dev.mortise.lock.internal.recipe.Reservations;
+import dev.mortise.lock.internal.recipe.SetNames;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;
 import java.util.ArrayList;

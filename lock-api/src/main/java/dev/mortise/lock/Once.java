@@ -2,6 +2,13 @@ package dev.mortise.lock;
 
 import com.google.errorprone.annotations.CheckReturnValue;
 import dev.mortise.lock.internal.Owners;
+import dev.mortise.lock.internal.engine.Engine;
+import dev.mortise.lock.internal.engine.EngineContext;
+import dev.mortise.lock.internal.engine.LeaseOptions;
+import dev.mortise.lock.internal.recipe.DetachedClaims;
+import dev.mortise.lock.internal.recipe.Inspection;
+import dev.mortise.lock.internal.recipe.Patience;
+import dev.mortise.lock.internal.recipe.ReportedCall;
 import dev.mortise.lock.spi.Claim;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;

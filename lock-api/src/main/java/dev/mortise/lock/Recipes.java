@@ -1,5 +1,17 @@
 package dev.mortise.lock;
 
+import dev.mortise.lock.internal.engine.Engine;
+import dev.mortise.lock.internal.engine.LeaseOptions;
+import dev.mortise.lock.internal.recipe.DetachedClaims;
+import dev.mortise.lock.internal.recipe.Gate;
+import dev.mortise.lock.internal.recipe.GateQueues;
+import dev.mortise.lock.internal.recipe.Inspection;
+import dev.mortise.lock.internal.recipe.Marks;
+import dev.mortise.lock.internal.recipe.PermitLocks;
+import dev.mortise.lock.internal.recipe.ReadPermits;
+import dev.mortise.lock.internal.recipe.ReservationId;
+import dev.mortise.lock.internal.recipe.Reservations;
+import dev.mortise.lock.internal.recipe.ThreadHolds;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;

@@ -1,6 +1,9 @@
 package dev.mortise.lock;
 
 import com.google.errorprone.annotations.CheckReturnValue;
+import dev.mortise.lock.internal.engine.LeaseOptions;
+import dev.mortise.lock.internal.recipe.ReservationId;
+import dev.mortise.lock.internal.recipe.Reservations;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;
 import java.util.List;

@@ -2,6 +2,14 @@ package dev.mortise.lock;
 
 import com.google.errorprone.annotations.CheckReturnValue;
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.engine.Engine;
+import dev.mortise.lock.internal.engine.LeaseOptions;
+import dev.mortise.lock.internal.recipe.Gate;
+import dev.mortise.lock.internal.recipe.Patience;
+import dev.mortise.lock.internal.recipe.PermitLocks;
+import dev.mortise.lock.internal.recipe.ReadPermits;
+import dev.mortise.lock.internal.recipe.ReportedCall;
+import dev.mortise.lock.internal.recipe.ThreadHolds;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;
 import java.util.ArrayList;

@@ -1,6 +1,8 @@
 package dev.mortise.lock;
 
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.engine.Engine;
+import dev.mortise.lock.internal.recipe.ThreadHolds;
 import dev.mortise.lock.spi.Claim;
 import java.util.Objects;
 import java.util.Optional;

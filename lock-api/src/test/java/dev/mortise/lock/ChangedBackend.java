@@ -8,10 +8,10 @@ import java.time.Duration;
 import java.util.function.UnaryOperator;
 
 /** Backends that differ from another in the result of one method. */
-final class ChangedBackend {
+public final class ChangedBackend {
     private ChangedBackend() {}
 
-    static LockBackend of(LockBackend backend, String method, UnaryOperator<Object> change) {
+    public static LockBackend of(LockBackend backend, String method, UnaryOperator<Object> change) {
         return (LockBackend) Proxy.newProxyInstance(
                 ChangedBackend.class.getClassLoader(),
                 new Class<?>[] {LockBackend.class},
@@ -22,7 +22,7 @@ final class ChangedBackend {
     }
 
     /** Declares no optional feature, except for those that {@code features} adds. */
-    static LockBackend declaring(LockBackend backend, UnaryOperator<Guarantees.Builder> features) {
+    public static LockBackend declaring(LockBackend backend, UnaryOperator<Guarantees.Builder> features) {
         Guarantees guarantees = features.apply(Guarantees.builder(Consistency.BEST_EFFORT)
                         .exclusionSurvives()
                         .tokensSurvive()
@@ -33,7 +33,7 @@ final class ChangedBackend {
     }
 
     /** The first {@code times} calls of the method take effect, and then fail. */
-    static LockBackend losingResponses(LockBackend backend, String method, int times) {
+    public static LockBackend losingResponses(LockBackend backend, String method, int times) {
         int[] left = {times};
         return of(backend, method, result -> {
             if (left[0]-- > 0) {

@@ -5,6 +5,7 @@ import static dev.mortise.lock.RecipeWorld.LEASE_MILLIS;
 import static dev.mortise.lock.RecipeWorld.assertFound;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.internal.recipe.Term;
 import dev.mortise.lock.spi.Holder;
 import java.util.ArrayList;
 import java.util.Arrays;

@@ -16,24 +16,24 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import org.jspecify.annotations.Nullable;
 
 /** An in-memory store that fails on demand, and records its acquires. */
-final class FlakyBackend implements LockBackend {
-    final InMemoryBackend memory;
-    final List<Duration> patiences = new CopyOnWriteArrayList<>();
-    volatile @Nullable LockStoreException failure;
+public final class FlakyBackend implements LockBackend {
+    public final InMemoryBackend memory;
+    public final List<Duration> patiences = new CopyOnWriteArrayList<>();
+    public volatile @Nullable LockStoreException failure;
 
     /** Whether a failing acquire takes effect first. */
-    volatile boolean losesResponses;
+    public volatile boolean losesResponses;
 
     /** Whether an acquire sleeps through its patience without noticing anything, as in a store's queue. */
-    volatile boolean blocks;
+    public volatile boolean blocks;
 
-    volatile boolean closed;
+    public volatile boolean closed;
 
-    FlakyBackend(InMemoryBackend memory) {
+    public FlakyBackend(InMemoryBackend memory) {
         this.memory = memory;
     }
 
-    LockStoreException goDown() {
+    public LockStoreException goDown() {
         LockStoreException down = LockStoreException.transientFailure("flaky", "no response", "start it", true, null);
         failure = down;
         return down;

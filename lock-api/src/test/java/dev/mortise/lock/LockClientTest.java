@@ -31,7 +31,7 @@ import java.util.logging.Logger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** Tests the client with real threads and the machine's clock. Exact timing is tested in {@link EngineTest}. */
+/** Tests the client with real threads and the machine's clock. Exact timing is tested in {@code EngineTest}. */
 @Timeout(120)
 class LockClientTest {
     private static final Duration LONG = Duration.ofSeconds(60);

@@ -4,6 +4,7 @@ import static dev.mortise.lock.RecipeWorld.LEASE_MILLIS;
 import static dev.mortise.lock.RecipeWorld.assertFound;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.internal.engine.Actors;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;

@@ -11,6 +11,8 @@ import dev.mortise.lock.internal.StoreAddress;
 import dev.mortise.lock.internal.TextFile;
 import dev.mortise.lock.internal.TlsOptions;
 import dev.mortise.lock.internal.UriText;
+import dev.mortise.lock.internal.engine.Ticket;
+import dev.mortise.lock.internal.recipe.ReservationId;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.Providers;

@@ -5,6 +5,7 @@ import static dev.mortise.lock.RecipeWorld.assertFound;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.RecipeWorld.BodyFailure;
+import dev.mortise.lock.internal.engine.Actors;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;

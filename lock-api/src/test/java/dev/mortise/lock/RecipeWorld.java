@@ -3,6 +3,7 @@ package dev.mortise.lock;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.mortise.lock.internal.engine.Actors;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
 import java.lang.reflect.Proxy;

@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.RecipeWorld.BodyFailure;
 import dev.mortise.lock.Reservation.Result;
+import dev.mortise.lock.internal.engine.Actors;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;

@@ -1,5 +1,6 @@
 package dev.mortise.lock;
 
+import dev.mortise.lock.internal.engine.ApiAccess;
 import java.util.Optional;
 
 /** This package's hidden members, for the tests of the internal packages. */

@@ -4,8 +4,8 @@ import static dev.mortise.lock.tck.internal.scenario.ScenarioArbitraries.weighte
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.VirtualTimeProperty;
-import dev.mortise.lock.World;
-import dev.mortise.lock.WrongClient;
+import dev.mortise.lock.internal.engine.World;
+import dev.mortise.lock.internal.engine.WrongClient;
 import dev.mortise.lock.tck.internal.model.Checker;
 import dev.mortise.lock.tck.internal.model.Event;
 import dev.mortise.lock.tck.internal.model.Event.Op;

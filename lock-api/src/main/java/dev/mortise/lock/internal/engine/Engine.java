@@ -1,0 +1,390 @@
+package dev.mortise.lock.internal.engine;
+
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LeaseLostException;
+import dev.mortise.lock.Leases;
+import dev.mortise.lock.LockBody;
+import dev.mortise.lock.LockEvent;
+import dev.mortise.lock.LockFunction;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Loss;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.Guarantees;
+import dev.mortise.lock.spi.Holder;
+import java.time.Duration;
+import java.util.Iterator;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.Executor;
+import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The top layer of the store-independent logic. It wires the lower layers together, and implements release,
+ * which involves several of them. {@code docs/architecture.md} shows the layers.
+ *
+ * <p>Sources of the design: counting the deadline from before the request is Redlock's validity time; loss by the
+ * local deadline follows Chubby's clients (Burrows 2006, section 2.8); one owner per attempt and undoing unknown
+ * outcomes follow Jepsen's etcd lock test.
+ */
+public final class Engine {
+
+    private final EngineContext context;
+    private final Undos undos;
+    private final HoldTable holds;
+    private final Waiters waiters;
+    private final Detachment detachment;
+    private final Adoption adoption;
+    private final Shutdown shutdown;
+
+    public Engine(EngineContext context) {
+        this.context = context;
+        undos = new Undos(context);
+        holds = new HoldTable(context, undos, hold -> context.api().lease(new HeldLease(hold)), this::wake);
+        waiters = new Waiters(context, undos, holds);
+        detachment = new Detachment(context, undos, holds, this::wake);
+        adoption = new Adoption(context, undos, holds);
+        shutdown = new Shutdown(context, undos, holds, waiters, adoption);
+    }
+
+    private void wake(String name) {
+        waiters.wake(name);
+    }
+
+    public String store() {
+        return context.store();
+    }
+
+    public Guarantees guarantees() {
+        return context.guarantees();
+    }
+
+    public EngineContext context() {
+        return context;
+    }
+
+    public Optional<Lease> acquire(String name, LeaseOptions options, boolean wait, long patience)
+            throws InterruptedException {
+        return waiters.acquire(name, options, wait, patience);
+    }
+
+    public CompletableFuture<Optional<Lease>> acquireAsync(String name, LeaseOptions options, long patience) {
+        return waiters.acquireAsync(name, options, patience);
+    }
+
+    public Optional<Lease> adopt(Ticket ticket, LeaseOptions options, String newOwner) {
+        return adoption.adopt(ticket, options, newOwner);
+    }
+
+    /**
+     * Creates a lease with the name and token of {@code identity}, which need not be held.
+     *
+     * @param release called once, by the first release; its result is that of {@link Lease#release()}
+     */
+    public Lease derive(Lease identity, List<Lease> parts, BooleanSupplier release) {
+        return context.api().lease(new DerivedLease(context.api(), identity.name(), identity.token(), parts, release));
+    }
+
+    /** Ends the lease without a request. The caller must replace or {@linkplain #undo release} its claim. */
+    public Grant stopRenewing(Lease lease) {
+        return detachment.end(holdOf(lease));
+    }
+
+    /** Releases a claim in the background, and again later in case a request for it is still in flight. */
+    public void undo(Claim claim) {
+        context.lock();
+        try {
+            undos.add(claim, 0, true);
+        } finally {
+            context.unlock();
+        }
+    }
+
+    /** See {@link HoldTable#report}. */
+    public void report(Lease lease, long took) {
+        holds.report(holdOf(lease), took);
+    }
+
+    public Holder withLeaseToken(String name, Holder holder) {
+        return holds.withLeaseToken(name, holder);
+    }
+
+    /**
+     * Releases the hold, and waits for the store on the calling thread.
+     *
+     * @return true if the hold was still live; false if it had already ended
+     * @throws LockStoreException if the store did not acknowledge the release, which is then retried in the background
+     */
+    boolean release(Hold hold) {
+        Workers.CallerExecutor here = context.workers().here();
+        CompletableFuture<Boolean> done = release(hold, here);
+        here.awaitUninterruptibly(done);
+        try {
+            return done.join();
+        } catch (CompletionException e) {
+            if (e.getCause() instanceof LockStoreException known) {
+                throw known;
+            }
+            throw new LockStoreException(
+                    context.store(),
+                    "release of '" + Claim.printable(hold.claim().name()) + "' failed",
+                    "the release is retried until the store acknowledges it or the lease expires",
+                    true,
+                    e.getCause());
+        }
+    }
+
+    CompletableFuture<Boolean> release(Hold hold, Executor on) {
+        CompletableFuture<Boolean> done = new CompletableFuture<>();
+        boolean held = holds.isHeld(hold);
+        context.lock();
+        try {
+            if (held && hold.isActive()) {
+                holds.end(hold, Hold.State.RELEASED);
+                Waiter next = waiters.next(hold.claim().name());
+                long now = context.now();
+                if (next != null && next.mayTakeTurnAfter(hold, now)) {
+                    holds.publishEnd(LockEvent.Kind.RELEASED, hold, 0);
+                    waiters.grant(next, next.turnAfter(hold, now));
+                    done.complete(true);
+                } else if (next == null) {
+                    context.gateway().release(hold.claim(), on, (live, error) -> released(hold, live, error, done));
+                } else {
+                    Claim claim = waiters.beginHandOff(next);
+                    context.gateway().release(hold.claim(), claim, on, (live, attempt, error) -> {
+                        context.lock();
+                        try {
+                            released(hold, live, error, done);
+                            waiters.onHandOff(next, claim, attempt, error);
+                        } finally {
+                            context.unlock();
+                        }
+                    });
+                }
+            } else {
+                done.complete(false);
+            }
+        } finally {
+            context.unlock();
+        }
+        return done;
+    }
+
+    private void released(
+            Hold hold, @Nullable Boolean live, @Nullable Throwable error, CompletableFuture<Boolean> done) {
+        context.lock();
+        try {
+            long now = context.now();
+            if (error == null && live == null) {
+                error = context.invalidResponse("release", hold.claim().name(), "the backend returned null");
+            }
+            if (error != null) {
+                context.events()
+                        .publish(
+                                LockEvent.Kind.UNRELEASED,
+                                hold.claim(),
+                                hold.token(),
+                                now - hold.acquiredAt(),
+                                0,
+                                error);
+                undos.add(hold.claim(), hold.token(), false);
+                waiters.wake(hold.claim().name());
+                done.completeExceptionally(error);
+                return;
+            }
+            if (Boolean.FALSE.equals(live)) {
+                // The store had already ended the claim, so the lease was lost without notice.
+                holds.notifyLoss(hold, Loss.Reason.REVOKED);
+            } else {
+                holds.publishEnd(LockEvent.Kind.RELEASED, hold, 0);
+            }
+            waiters.wake(hold.claim().name());
+            done.complete(live);
+        } finally {
+            context.unlock();
+        }
+    }
+
+    /** Runs the body and releases the lease. Throws if the lease was lost at any time. */
+    public <T extends @Nullable Object, E extends Exception> T call(Lease lease, LockFunction<T, E> body) throws E {
+        enterBody(lease);
+        T result;
+        try (lease) {
+            result = body.call(lease);
+        } catch (Throwable e) {
+            context.api()
+                    .control(lease)
+                    .loss()
+                    .ifPresent(loss -> e.addSuppressed(context.api().leaseLost(loss)));
+            throw e;
+        } finally {
+            exitBody(lease);
+        }
+        requireNotLost(lease);
+        return result;
+    }
+
+    /** As {@link #call}, if there is a lease. */
+    public <E extends Exception> boolean runIfPresent(Optional<Lease> lease, LockBody<E> body) throws E {
+        return lease.isPresent()
+                && this.<Boolean, E>call(lease.get(), held -> {
+                    body.run(held);
+                    return true;
+                });
+    }
+
+    public interface Action<E extends Exception> {
+        void run() throws E;
+    }
+
+    /** As {@link #call}, nested in each lease, so that a closing client keeps every name until the body returns. */
+    public <E extends Exception> void run(Leases leases, Action<E> body) throws E {
+        try (leases) {
+            runInside(leases.iterator(), body);
+        }
+    }
+
+    private <E extends Exception> void runInside(Iterator<Lease> rest, Action<E> body) throws E {
+        if (rest.hasNext()) {
+            boolean unused = this.<E>runIfPresent(Optional.of(rest.next()), lease -> runInside(rest, body));
+        } else {
+            body.run();
+        }
+    }
+
+    /** Until {@link #exitBody}, a closing client does not release this lease. Throws if it is already lost. */
+    public void enterBody(Lease lease) {
+        List<Lease> parts =
+                context.api().control(lease) instanceof DerivedLease derived ? derived.parts() : List.of(lease);
+        try {
+            shutdown.enterBody(lease, parts.stream().map(this::holdOf).toList());
+        } catch (LeaseLostException e) {
+            lease.close();
+            throw e;
+        }
+    }
+
+    public void exitBody(Lease lease) {
+        shutdown.exitBody(lease);
+    }
+
+    public void requireNotLost(Lease lease) {
+        Optional<Loss> loss = context.api().control(lease).loss();
+        if (loss.isPresent()) {
+            throw context.api().leaseLost(loss.get());
+        }
+    }
+
+    /** See {@link Shutdown#close}. */
+    public void close(Runnable dispose) {
+        shutdown.close(() -> {
+            try {
+                dispose.run();
+            } finally {
+                context.workers().close();
+            }
+        });
+    }
+
+    public int waiting(String name) {
+        context.lock();
+        try {
+            return waiters.size(name);
+        } finally {
+            context.unlock();
+        }
+    }
+
+    /** Describes the sizes of the engine's collections, for leak tests. */
+    public String contents() {
+        context.lock();
+        try {
+            return "holds " + holds.size() + ", " + waiters + ", undos " + undos.size() + ", heirs " + adoption.size()
+                    + ", alarms " + context.alarms().size();
+        } finally {
+            context.unlock();
+        }
+    }
+
+    private Hold holdOf(Lease lease) {
+        return holdOf(context.api().control(lease));
+    }
+
+    /** The state behind a lease. */
+    static Hold holdOf(LeaseControl control) {
+        return ((HeldLease) control).hold;
+    }
+
+    /** Routes each operation of a lease to the layer that implements it. */
+    private final class HeldLease implements LeaseControl {
+        private final Hold hold;
+
+        HeldLease(Hold hold) {
+            this.hold = hold;
+        }
+
+        @Override
+        public String store() {
+            return context.store();
+        }
+
+        @Override
+        public String name() {
+            return hold.claim().name();
+        }
+
+        @Override
+        public long token() {
+            return hold.token();
+        }
+
+        @Override
+        public Duration remaining() {
+            return holds.remaining(hold);
+        }
+
+        @Override
+        public boolean isHeld() {
+            return holds.isHeld(hold);
+        }
+
+        @Override
+        public void requireHeld() {
+            holds.requireHeld(hold);
+        }
+
+        @Override
+        public Optional<Loss> loss() {
+            return holds.loss(hold);
+        }
+
+        @Override
+        public void onLoss(Lease lease, Consumer<? super Loss> callback) {
+            holds.onLoss(hold, lease, callback);
+        }
+
+        @Override
+        public void unsubscribe(Consumer<? super Loss> callback) {
+            holds.unsubscribe(hold, callback);
+        }
+
+        @Override
+        public CompletableFuture<Loss> lost(Lease lease) {
+            return holds.lost(hold, lease);
+        }
+
+        @Override
+        public boolean release() {
+            return Engine.this.release(hold);
+        }
+
+        @Override
+        public Ticket detach() {
+            return detachment.detach(hold);
+        }
+    }
+}

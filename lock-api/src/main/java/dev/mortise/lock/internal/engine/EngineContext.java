@@ -1,0 +1,313 @@
+package dev.mortise.lock.internal.engine;
+
+import dev.mortise.lock.LockListener;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.TimeSource;
+import dev.mortise.lock.internal.Backoff;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.Guarantees;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.Base64;
+import java.util.List;
+import java.util.SplittableRandom;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.ReentrantLock;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The bottom layer of the engine: its mutex, clock, alarms, store gateway and settings.
+ *
+ * <p>The mutex guards the mutable state of every layer. It is held briefly: store calls and user code go to {@link
+ * Gateway} and {@link Workers}, and their results re-enter the engine as callbacks.
+ */
+public final class EngineContext {
+    private static final SecureRandom RANDOM = new SecureRandom();
+    private static final Base64.Encoder BASE64 = Base64.getUrlEncoder().withoutPadding();
+
+    private final ApiAccess api;
+    private final String store;
+    private final Guarantees guarantees;
+    private final TimeSource time;
+    private final Gateway gateway;
+    private final Workers workers;
+    private final long callTimeout;
+    private final long outageLimit;
+    private final String label;
+
+    private final TokenScale tokens;
+
+    private final Events events;
+    private final SplittableRandom jitter;
+
+    private final ReentrantLock mutex = new ReentrantLock();
+    private final Alarms alarms;
+    private final CompletableFuture<Void> closed = new CompletableFuture<>();
+
+    public EngineContext(
+            ApiAccess api,
+            String store,
+            Guarantees guarantees,
+            TimeSource time,
+            Gateway gateway,
+            Workers workers,
+            EngineSettings settings,
+            List<LockListener> listeners) {
+        this.api = api;
+        this.store = store;
+        this.guarantees = guarantees;
+        this.time = time;
+        this.gateway = gateway;
+        this.workers = workers;
+        this.callTimeout = Nanos.of(settings.callTimeout());
+        this.outageLimit = Nanos.of(settings.outageLimit());
+        this.label = settings.label();
+        this.tokens = new TokenScale(Hold.turnsPerClaim(guarantees), settings.tokenEpoch());
+        this.events = new Events(api, store, listeners, workers.waiting());
+        // A fixed seed makes runs in virtual time repeatable.
+        this.jitter = time instanceof SystemTime ? new SplittableRandom() : new SplittableRandom(label.hashCode());
+        this.alarms = new Alarms(time, this::ring);
+    }
+
+    public ApiAccess api() {
+        return api;
+    }
+
+    public String store() {
+        return store;
+    }
+
+    public Guarantees guarantees() {
+        return guarantees;
+    }
+
+    public TimeSource time() {
+        return time;
+    }
+
+    Gateway gateway() {
+        return gateway;
+    }
+
+    public Workers workers() {
+        return workers;
+    }
+
+    public Events events() {
+        return events;
+    }
+
+    Alarms alarms() {
+        return alarms;
+    }
+
+    TokenScale tokens() {
+        return tokens;
+    }
+
+    /** In nanoseconds, like all times in the engine. */
+    public long callTimeout() {
+        return callTimeout;
+    }
+
+    public long outageLimit() {
+        return outageLimit;
+    }
+
+    public long now() {
+        return time.nanoTime();
+    }
+
+    void lock() {
+        mutex.lock();
+    }
+
+    void unlock() {
+        mutex.unlock();
+    }
+
+    /** A random delay between half of {@code nanos} and all of it. Requires the mutex. */
+    long jitter(long nanos) {
+        return nanos / 2 + jitter.nextLong(nanos / 2 + 1);
+    }
+
+    /** The next delay, with jitter. Takes the mutex. */
+    public long nextDelay(Backoff backoff) {
+        mutex.lock();
+        try {
+            return jitter(backoff.next());
+        } finally {
+            mutex.unlock();
+        }
+    }
+
+    /** Sleeps for the next delay, but not past {@code end}. The caller must not hold the mutex. */
+    public void pause(Backoff backoff, long end) throws InterruptedException {
+        long now = now();
+        await(new CompletableFuture<>(), Nanos.earlier(now + nextDelay(backoff), end) - now);
+    }
+
+    boolean isClosed() {
+        return closed.isDone();
+    }
+
+    /** Requires the mutex. */
+    void markClosed() {
+        closed.complete(null);
+    }
+
+    /** Completes under the mutex. */
+    public CompletableFuture<Void> closed() {
+        return closed;
+    }
+
+    IllegalStateException closedException() {
+        return new IllegalStateException("this client of " + store + " is closed");
+    }
+
+    public boolean isOpen() {
+        return !isClosed();
+    }
+
+    public void requireOpen() {
+        if (!isOpen()) {
+            throw closedException();
+        }
+    }
+
+    public void requireHandover() {
+        requireHandover("hand a lease over", "keep a reservation row with a deadline and lock only to change it");
+    }
+
+    public void requireHandover(String purpose, String alternative) {
+        if (!guarantees.outlivesClient()) {
+            throw new IllegalStateException(store + " cannot " + purpose + ": "
+                    + guarantees.whyNoHandover().orElse("its backend does not declare outlivesClient")
+                    + ". Use Redis, etcd or a database such as jdbc:sqlite for this lock (LockStores.withHandover"
+                    + " selects one), or " + alternative);
+        }
+    }
+
+    /** Validates a lease length that a user requests, and fits it to the store. */
+    public Duration requireLease(Duration asked) {
+        return LeaseLengths.require(asked, guarantees, Duration.ofNanos(callTimeout), store);
+    }
+
+    public Duration fitLease(Duration asked) {
+        return LeaseLengths.fit(asked, guarantees);
+    }
+
+    public int randomIndex(int bound) {
+        mutex.lock();
+        try {
+            return jitter.nextInt(bound);
+        } finally {
+            mutex.unlock();
+        }
+    }
+
+    /** Waits until the future is complete or the time has passed. The caller must not hold the mutex. */
+    public void await(CompletableFuture<?> done, long nanos) throws InterruptedException {
+        if (time instanceof SystemTime) {
+            // The client's timer is not used, because it stops when the client closes.
+            CountDownLatch latch = new CountDownLatch(1);
+            CompletableFuture<?> unused = done.whenComplete((value, error) -> latch.countDown());
+            boolean unusedResult = latch.await(nanos, TimeUnit.NANOSECONDS);
+        } else {
+            CompletableFuture<Void> timeout = new CompletableFuture<>();
+            time.schedule(Duration.ofNanos(Math.max(0, nanos)), () -> timeout.complete(null));
+            workers.here().await(CompletableFuture.anyOf(done, timeout));
+        }
+    }
+
+    private void ring(long target) {
+        mutex.lock();
+        try {
+            if (isOpen()) {
+                alarms.ringDue(target);
+            }
+        } finally {
+            mutex.unlock();
+        }
+    }
+
+    public String newOwner() {
+        byte[] bits = new byte[16];
+        RANDOM.nextBytes(bits);
+        return label + "~" + BASE64.encodeToString(bits);
+    }
+
+    /** Returns what is invalid about a grant, or null. */
+    @Nullable
+    String checkGrant(Grant grant, Claim claim) {
+        if (!grant.claim().equals(claim)) {
+            return "the backend granted " + grant + " for " + claim;
+        }
+        if (!Nanos.reached(time.nanoTime(), grant.since())) {
+            return "the grant's 'since' is in the future";
+        }
+        if (grant.token() > tokens.largestStoreToken()) {
+            return "the grant's token " + grant.token() + " is larger than " + tokens.largestStoreToken();
+        }
+        return null;
+    }
+
+    /** Adds the hold's limit, unless the claim may serve further holds in turn. */
+    public Claim limited(Claim claim, long holdAtMost) {
+        return holdAtMost < Nanos.FOREVER && tokens.turns() == 1
+                ? claim.limitedTo(Duration.ofNanos(holdAtMost))
+                : claim;
+    }
+
+    public LockStoreException invalidResponse(String call, String name, String wrong) {
+        return LockStoreException.permanentFailure(
+                store,
+                call + " of '" + Claim.printable(name) + "': " + wrong,
+                "this is a bug in the backend; report it",
+                true,
+                null);
+    }
+
+    static boolean mayHaveTakenEffect(Throwable failure) {
+        return !(failure instanceof LockStoreException known) || known.mayHaveTakenEffect();
+    }
+
+    /** The time within which the store expires this claim, even if its request is still in flight. */
+    long expiryBound(Claim claim) {
+        return Nanos.of(guarantees.freedWithin(claim.lease())) + callTimeout;
+    }
+
+    /** Runs a call that does not wait for a lock, and so cannot be interrupted. */
+    static <T> T resultUninterruptibly(Workers.CallerExecutor here, CompletableFuture<T> done) {
+        here.awaitUninterruptibly(done);
+        try {
+            return result(done);
+        } catch (InterruptedException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
+    /** The result of a completed future; a failure is thrown unwrapped. */
+    public static <T> T result(CompletableFuture<T> done) throws InterruptedException {
+        try {
+            return done.join();
+        } catch (CompletionException e) {
+            Throwable cause = e.getCause();
+            if (cause instanceof InterruptedException interrupted) {
+                throw interrupted;
+            }
+            if (cause instanceof RuntimeException failure) {
+                throw failure;
+            }
+            if (cause instanceof Error error) {
+                throw error;
+            }
+            throw e;
+        }
+    }
+}

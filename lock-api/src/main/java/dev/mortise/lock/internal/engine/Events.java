@@ -1,0 +1,127 @@
+package dev.mortise.lock.internal.engine;
+
+import dev.mortise.lock.JobEvent;
+import dev.mortise.lock.LockEvent;
+import dev.mortise.lock.LockListener;
+import dev.mortise.lock.spi.Claim;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayDeque;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.Executor;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/** Delivers events to the listeners in order, one at a time, on a thread that no lock depends on. */
+public final class Events {
+    private static final int MOST = 10_000;
+
+    private final ApiAccess api;
+    private final String store;
+    private final List<LockListener> listeners;
+    private final Executor executor;
+    private final Map<String, Integer> leaders = new HashMap<>();
+    /** Its monitor also guards the next two fields. */
+    private final ArrayDeque<Consumer<LockListener>> queue = new ArrayDeque<>();
+
+    private boolean running;
+    private long dropped;
+
+    Events(ApiAccess api, String store, List<LockListener> listeners, Executor executor) {
+        this.api = api;
+        this.store = store;
+        this.listeners = new CopyOnWriteArrayList<>(listeners);
+        this.executor = executor;
+    }
+
+    /** The live list. */
+    public List<LockListener> listeners() {
+        return listeners;
+    }
+
+    void publish(LockEvent.Kind kind, Claim claim, long token, long took, long remaining, @Nullable Throwable cause) {
+        publish(kind, claim.name(), claim.owner(), token, took, remaining, cause);
+    }
+
+    public void waited(String name, String owner, long took, @Nullable Throwable cause) {
+        publish(LockEvent.Kind.WAITED, name, owner, 0, took, 0, cause);
+    }
+
+    public void publish(
+            LockEvent.Kind kind,
+            String name,
+            String owner,
+            long token,
+            long took,
+            long remaining,
+            @Nullable Throwable cause) {
+        if (!listeners.isEmpty()) {
+            Duration rest = Duration.ofNanos(Math.max(0, remaining));
+            LockEvent event = api.lockEvent(kind, store, name, owner, token, Duration.ofNanos(took), rest, cause);
+            add(listener -> listener.onEvent(event));
+        }
+    }
+
+    public void job(String name, JobEvent.Kind kind, Instant time) {
+        JobEvent event = api.jobEvent(kind, name, time);
+        add(listener -> listener.onJob(event));
+    }
+
+    /** Reports whether any of this client's candidates for the name leads, after adding {@code change} to their number. */
+    public void leaders(String name, int change) {
+        synchronized (leaders) {
+            int count = leaders.merge(name, change, Integer::sum);
+            leaders.remove(name, 0);
+            add(listener -> listener.onLeadership(name, count > 0));
+        }
+    }
+
+    private void add(Consumer<LockListener> event) {
+        if (listeners.isEmpty()) {
+            return;
+        }
+        synchronized (queue) {
+            if (queue.size() >= MOST) {
+                dropped++;
+                return;
+            }
+            queue.add(event);
+            if (running) {
+                return;
+            }
+            running = true;
+        }
+        executor.execute(this::drain);
+    }
+
+    private void drain() {
+        while (true) {
+            Consumer<LockListener> event;
+            long lost;
+            synchronized (queue) {
+                event = queue.poll();
+                lost = dropped;
+                dropped = 0;
+                if (event == null) {
+                    running = false;
+                    return;
+                }
+            }
+            System.Logger log = System.getLogger("dev.mortise.lock");
+            if (lost > 0) {
+                log.log(Level.WARNING, lost + " events were dropped because a listener of " + store + " is too slow");
+            }
+            for (LockListener listener : listeners) {
+                try {
+                    event.accept(listener);
+                } catch (Throwable e) {
+                    log.log(Level.WARNING, "a listener of " + store + " threw an exception", e);
+                }
+            }
+        }
+    }
+}

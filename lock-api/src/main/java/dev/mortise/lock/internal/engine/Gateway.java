@@ -1,0 +1,213 @@
+package dev.mortise.lock.internal.engine;
+
+import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.spi.Renewal;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.Executor;
+import java.util.concurrent.atomic.AtomicReference;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The engine's access to a backend. Each method returns at once, so it may be called under the engine's mutex. The
+ * response or the exception is delivered later, on the given executor. Tests substitute a scripted store whose
+ * responses come late or never.
+ */
+public interface Gateway {
+    Call acquire(Claim claim, Duration patience, Executor on, Callback<Attempt> done);
+
+    void renew(List<Grant> grants, Executor on, Callback<Renewal> done);
+
+    void release(Claim claim, Executor on, Callback<Boolean> done);
+
+    /** Releases {@code claim}, and also acquires {@code next} if the store can do both in one request. */
+    default void release(Claim claim, Claim next, Executor on, HandOffCallback done) {
+        release(claim, on, (live, error) -> done.accept(live, null, error));
+    }
+
+    void adopt(Grant held, Claim heir, Executor on, Callback<Grant> done);
+
+    /** The default is for scripted stores, which keep nothing per claim in the client. */
+    default void detached(Grant grant, Executor on, Callback<Boolean> done) {
+        on.execute(() -> done.accept(true, null));
+    }
+
+    /** A read that shows whether the store responds. The default is for scripted stores, which have no reads. */
+    default void ping(String name, Executor on, Callback<Boolean> done) {
+        on.execute(() -> done.accept(true, null));
+    }
+
+    /** Receives a response or an exception. Both are null only when {@code adopt} finds no live claim. */
+    interface Callback<T> {
+        void accept(@Nullable T response, @Nullable Throwable error);
+    }
+
+    /**
+     * Receives the result of a combined release and acquire. The attempt is null if none was made or its outcome is
+     * unknown.
+     */
+    interface HandOffCallback {
+        void accept(@Nullable Boolean live, @Nullable Attempt attempt, @Nullable Throwable error);
+    }
+
+    /** An acquire call in progress. */
+    interface Call {
+        /** Interrupts the call, unless it runs on the user's thread. Its callback still runs. */
+        void interrupt();
+
+        /**
+         * Interrupts the call even on the user's thread, for a client that is closing but cannot close its backend yet.
+         */
+        default void abort() {
+            interrupt();
+        }
+    }
+
+    static Gateway to(LockBackend backend) {
+        return new Blocking(backend);
+    }
+
+    /** Runs each blocking call of a backend on the executor given for it. */
+    final class Blocking implements Gateway {
+        private final LockBackend backend;
+
+        private Blocking(LockBackend backend) {
+            this.backend = backend;
+        }
+
+        @Override
+        public Call acquire(Claim claim, Duration patience, Executor on, Callback<Attempt> done) {
+            Interruptible call = new Interruptible(
+                    () -> backend.acquire(claim, patience),
+                    on instanceof Workers.CallerExecutor here && here.isCallingThread(),
+                    done);
+            on.execute(call);
+            return call;
+        }
+
+        @Override
+        public void renew(List<Grant> grants, Executor on, Callback<Renewal> done) {
+            on.execute(() -> run(() -> backend.renew(grants), done));
+        }
+
+        @Override
+        public void release(Claim claim, Executor on, Callback<Boolean> done) {
+            on.execute(() -> run(() -> backend.release(claim), done));
+        }
+
+        @Override
+        public void release(Claim claim, Claim next, Executor on, HandOffCallback done) {
+            on.execute(() -> {
+                AtomicReference<@Nullable Attempt> attempt = new AtomicReference<>();
+                run(
+                        () -> backend.release(claim, next, attempt::set),
+                        (live, error) -> done.accept(live, attempt.get(), error));
+            });
+        }
+
+        @Override
+        public void adopt(Grant held, Claim heir, Executor on, Callback<Grant> done) {
+            on.execute(() -> run(() -> backend.adopt(held, heir).orElse(null), done));
+        }
+
+        @Override
+        public void detached(Grant grant, Executor on, Callback<Boolean> done) {
+            on.execute(() -> run(
+                    () -> {
+                        backend.detached(grant);
+                        return true;
+                    },
+                    done));
+        }
+
+        @Override
+        public void ping(String name, Executor on, Callback<Boolean> done) {
+            on.execute(() -> run(() -> backend.holder(name).isPresent(), done));
+        }
+
+        private interface BlockingCall<T> {
+            @Nullable
+            T run() throws Exception;
+        }
+
+        private static <T> void run(BlockingCall<T> call, Callback<T> done) {
+            @Nullable T response;
+            try {
+                response = call.run();
+            } catch (Throwable e) { // Errors too: the engine must undo the call's possible effect in the store.
+                done.accept(null, e);
+                return;
+            }
+            done.accept(response, null);
+        }
+
+        /**
+         * Interrupts the calling thread only while it is inside the backend, so that the interrupt cannot reach other
+         * work. Only {@link #abort} interrupts a user's thread. A call that is interrupted before it starts is not
+         * sent, because its undo may already be in flight.
+         */
+        private static final class Interruptible implements Runnable, Call {
+            private final BlockingCall<Attempt> call;
+            private final Callback<Attempt> done;
+            private final boolean usersThread;
+            private @Nullable Thread thread;
+            private boolean interrupted;
+
+            /** Whether this class set the thread's interrupt flag, and so must clear it. */
+            private boolean signalled;
+
+            Interruptible(BlockingCall<Attempt> call, boolean usersThread, Callback<Attempt> done) {
+                this.call = call;
+                this.usersThread = usersThread;
+                this.done = done;
+            }
+
+            @Override
+            public void run() {
+                Gateway.Blocking.<Attempt>run(
+                        () -> {
+                            enter();
+                            try {
+                                return call.run();
+                            } finally {
+                                leave();
+                            }
+                        },
+                        done);
+            }
+
+            private synchronized void enter() throws InterruptedException {
+                if (interrupted) {
+                    throw new InterruptedException();
+                }
+                thread = Thread.currentThread();
+            }
+
+            private synchronized void leave() {
+                thread = null;
+                if (signalled) {
+                    Thread.interrupted();
+                }
+            }
+
+            @Override
+            public void interrupt() {
+                if (!usersThread) {
+                    abort();
+                }
+            }
+
+            @Override
+            public synchronized void abort() {
+                interrupted = true;
+                if (thread != null && !thread.isInterrupted()) {
+                    signalled = true;
+                    thread.interrupt();
+                }
+            }
+        }
+    }
+}

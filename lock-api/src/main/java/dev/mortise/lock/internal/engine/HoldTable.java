@@ -1,0 +1,384 @@
+package dev.mortise.lock.internal.engine;
+
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockEvent;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Loss;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.Holder;
+import dev.mortise.lock.spi.Renewal;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The leases that this client holds: their deadlines, renewal and loss. Callers hold the engine's mutex, except for
+ * the methods behind {@link Lease}, which take it when they need it.
+ */
+final class HoldTable {
+    private static final Logger LOG = System.getLogger("dev.mortise.lock");
+
+    private final Map<String, Hold> holds = new HashMap<>();
+    private final EngineContext context;
+    private final Undos undos;
+    private final Function<Hold, Lease> newLease;
+    private final Consumer<String> onFreed;
+    private final LeaseLog log;
+
+    HoldTable(EngineContext context, Undos undos, Function<Hold, Lease> newLease, Consumer<String> onFreed) {
+        this.context = context;
+        this.undos = undos;
+        this.newLease = newLease;
+        this.onFreed = onFreed;
+        log = new LeaseLog(context);
+    }
+
+    /** This client's live hold of the name, if there is one. */
+    @Nullable
+    Hold ownHold(String name) {
+        Hold hold = holds.get(name);
+        if (hold != null && hold.isExpired(context.now())) {
+            lose(hold, Loss.Reason.EXPIRED);
+            return null;
+        }
+        return hold;
+    }
+
+    /** Whether this client holds a later grant of the name, which proves that this late-arriving grant has ended. */
+    boolean outdated(Grant grant) {
+        Hold newer = ownHold(grant.name());
+        return newer != null && newer.grant().token() > grant.token();
+    }
+
+    Lease add(Hold hold, long took) {
+        String name = hold.claim().name();
+        Hold before = holds.get(name);
+        if (before != null) {
+            // The store has granted the lock again, so the earlier grant has ended.
+            lose(before, Loss.Reason.REVOKED);
+        }
+        Lease lease = newLease.apply(hold);
+        hold.attach(lease);
+        holds.put(name, hold);
+        setAlarm(hold);
+        publish(LockEvent.Kind.ACQUIRED, hold, took, hold.end() - context.now());
+        return lease;
+    }
+
+    /** Reports a hold that a recipe has acquired and now gives to its caller. Takes the mutex. */
+    void report(Hold hold, long took) {
+        context.lock();
+        try {
+            hold.markReported();
+            publish(LockEvent.Kind.ACQUIRED, hold, took, hold.end() - context.now());
+            if (!hold.isActive()) {
+                publishEnd(LockEvent.Kind.LOST, hold, 0);
+            }
+        } finally {
+            context.unlock();
+        }
+    }
+
+    void publishEnd(LockEvent.Kind kind, Hold hold, long remaining) {
+        publish(kind, hold, context.now() - hold.acquiredAt(), remaining);
+    }
+
+    private void publish(LockEvent.Kind kind, Hold hold, long took, long remaining) {
+        if (hold.isReported()) {
+            context.events().publish(kind, hold.claim(), hold.token(), took, remaining, null);
+        }
+    }
+
+    private void setAlarm(Hold hold) {
+        hold.setAlarm(context.alarms(), () -> onAlarm(hold));
+    }
+
+    private void onAlarm(Hold hold) {
+        long now = context.now();
+        if (!hold.isActive()) {
+            return;
+        }
+        if (hold.isExpired(now)) {
+            lose(hold, Loss.Reason.EXPIRED);
+        } else if (!hold.isDue(now)) {
+            setAlarm(hold);
+        } else {
+            renewDue(now);
+        }
+    }
+
+    /** Renews in one call all holds that are due now or soon. */
+    private void renewDue(long now) {
+        List<Hold> batch = new ArrayList<>();
+        for (Hold hold : List.copyOf(holds.values())) {
+            if (!hold.isDueSoon(now)) {
+                continue;
+            }
+            if (hold.isLeaked()) {
+                leaked(hold);
+            } else if (hold.needsRenewal()) {
+                batch.add(hold);
+            } else {
+                hold.skipRenewal(now);
+                setAlarm(hold);
+            }
+        }
+        if (!batch.isEmpty()) {
+            renew(batch, context.workers().renewals());
+        }
+    }
+
+    void renew(List<Hold> batch, Executor on) {
+        List<Grant> grants = new ArrayList<>(batch.size());
+        for (Hold hold : batch) {
+            hold.renewalSent();
+            setAlarm(hold);
+            grants.add(hold.grant());
+        }
+        context.gateway().renew(List.copyOf(grants), on, (renewal, error) -> renewed(batch, renewal, error));
+    }
+
+    private void renewed(List<Hold> batch, @Nullable Renewal renewal, @Nullable Throwable error) {
+        context.lock();
+        try {
+            Map<Claim, Grant> live = new HashMap<>();
+            Set<Claim> ended = new HashSet<>();
+            Throwable failure = error;
+            if (renewal != null) {
+                renewal.live().forEach(grant -> live.put(grant.claim(), grant));
+                renewal.ended().forEach(grant -> ended.add(grant.claim()));
+            } else if (failure == null) {
+                failure = context.invalidResponse("renew", batch.get(0).claim().name(), "the backend returned null");
+            }
+            long now = context.now();
+            for (Hold hold : batch) {
+                CompletableFuture<Void> renewalDone = hold.renewalReturned();
+                if (hold.isActive()) {
+                    applyRenewal(hold, live.get(hold.claim()), ended.contains(hold.claim()), failure, now);
+                }
+                if (renewalDone != null) {
+                    renewalDone.complete(null);
+                }
+            }
+        } finally {
+            context.unlock();
+        }
+    }
+
+    /** Applies a result of live, ended or unknown. An unknown result neither extends the lease nor ends it. */
+    private void applyRenewal(Hold hold, @Nullable Grant live, boolean ended, @Nullable Throwable failure, long now) {
+        if (hold.isExpired(now)) {
+            lose(hold, Loss.Reason.EXPIRED); // A late confirmation does not revive a lease.
+            return;
+        }
+        if (ended) {
+            lose(hold, Loss.Reason.REVOKED);
+            return;
+        }
+        if (live != null && live.token() == hold.grant().token() && Nanos.reached(now, live.since())) {
+            hold.renewed(live, now);
+            setAlarm(hold);
+            context.events().publish(LockEvent.Kind.RENEWED, hold.claim(), hold.token(), 0, hold.end() - now, null);
+            return;
+        }
+        Throwable why = failure;
+        if (live != null) {
+            why = context.invalidResponse(
+                    "renew",
+                    hold.claim().name(),
+                    "the backend returned " + live + " for token "
+                            + hold.grant().token());
+        }
+        Throwable cause = why != null
+                ? why
+                : LockStoreException.transientFailure(
+                        context.store(),
+                        "the renewal was not confirmed",
+                        "check that the store can be reached",
+                        true,
+                        null);
+        if (hold.lastFailure() == null) {
+            log.renewalFailed(hold, cause);
+        }
+        hold.renewalFailed(cause, now, context::jitter);
+        setAlarm(hold);
+        context.events().publish(LockEvent.Kind.UNCERTAIN, hold.claim(), hold.token(), 0, hold.end() - now, why);
+    }
+
+    /** Removes the hold locally. The caller must release its claim in the store. */
+    void end(Hold hold, Hold.State state) {
+        holds.remove(hold.claim().name(), hold);
+        hold.finish(state, context.alarms());
+    }
+
+    /** Ends a hold that no caller wants, and releases its claim in the background. */
+    void giveUp(Hold hold) {
+        end(hold, Hold.State.RELEASED);
+        undos.add(hold.claim(), hold.token(), false);
+        onFreed.accept(hold.claim().name());
+    }
+
+    private void lose(Hold hold, Loss.Reason reason) {
+        end(hold, Hold.State.LOST);
+        notifyLoss(hold, reason);
+        if (reason == Loss.Reason.REVOKED) {
+            // The backend may still keep a connection for the claim.
+            undos.add(hold.claim(), hold.token(), false);
+        } else {
+            undos.abandon(hold);
+        }
+        onFreed.accept(hold.claim().name());
+    }
+
+    /** Tells the holder, the listeners and the log that a hold, which has ended, was lost. */
+    void notifyLoss(Hold hold, Loss.Reason reason) {
+        String name = hold.claim().name();
+        notifyLoss(
+                hold,
+                reason == Loss.Reason.EXPIRED && hold.endsAtLimit()
+                        ? context.api().lossAtLimit(name, hold.token(), context.store())
+                        : context.api().loss(hold.lastFailure(), name, hold.token(), reason, context.store()));
+    }
+
+    private void notifyLoss(Hold hold, Loss loss) {
+        log.lost(hold, loss);
+        publishEnd(LockEvent.Kind.LOST, hold, 0);
+        hold.lossSignal().fire(loss, context.workers().waiting());
+    }
+
+    private void leaked(Hold hold) {
+        LOG.log(
+                Level.WARNING,
+                "the lease of '" + Claim.printable(hold.claim().name()) + "' with token " + hold.token()
+                        + " was dropped without being released; it is released now. Use try-with-resources",
+                hold.caller().stack());
+        hold.markReported();
+        publishEnd(LockEvent.Kind.LEAKED, hold, hold.end() - context.now());
+        giveUp(hold);
+    }
+
+    boolean isHeld(Hold hold) {
+        if (!hold.isActive()) {
+            return false;
+        }
+        if (!hold.isExpired(context.now())) {
+            return true;
+        }
+        // Decided under the mutex, so that a concurrent renewal cannot revive a lease that was reported as lost.
+        context.lock();
+        try {
+            if (hold.isActive() && hold.isExpired(context.now())) {
+                lose(hold, Loss.Reason.EXPIRED);
+            }
+            return hold.isActive();
+        } finally {
+            context.unlock();
+        }
+    }
+
+    void requireHeld(Hold hold) {
+        if (isHeld(hold)) {
+            return;
+        }
+        Optional<Loss> loss = loss(hold);
+        if (loss.isPresent()) {
+            throw context.api().leaseLost(loss.get());
+        }
+        throw new IllegalStateException(
+                "the lease of '" + Claim.printable(hold.claim().name()) + "' with token " + hold.token() + " was "
+                        + (hold.state() == Hold.State.DETACHED ? "detached" : "released"));
+    }
+
+    Duration remaining(Hold hold) {
+        long left = hold.end() - context.now();
+        return left > 0 && isHeld(hold) ? Duration.ofNanos(left) : Duration.ZERO;
+    }
+
+    Optional<Loss> loss(Hold hold) {
+        context.lock();
+        try {
+            return hold.lossSignal().loss();
+        } finally {
+            context.unlock();
+        }
+    }
+
+    void onLoss(Hold hold, Lease lease, Consumer<? super Loss> callback) {
+        context.lock();
+        try {
+            if (isHeld(hold) || loss(hold).isPresent()) {
+                hold.lossSignal().subscribe(lease, callback, context.workers().waiting());
+            }
+        } finally {
+            context.unlock();
+        }
+    }
+
+    void unsubscribe(Hold hold, Consumer<? super Loss> callback) {
+        context.lock();
+        try {
+            hold.lossSignal().unsubscribe(callback);
+        } finally {
+            context.unlock();
+        }
+    }
+
+    CompletableFuture<Loss> lost(Hold hold, Lease lease) {
+        context.lock();
+        try {
+            return isHeld(hold) || loss(hold).isPresent() ? hold.lossSignal().future(lease) : new CompletableFuture<>();
+        } finally {
+            context.unlock();
+        }
+    }
+
+    /** Converts the store's token to the lease's token. Another client's claim gets the token of its first turn. */
+    Holder withLeaseToken(String name, Holder holder) {
+        context.lock();
+        try {
+            Hold own = holds.get(name);
+            long token = own != null && own.claim().owner().equals(holder.owner())
+                    ? own.token()
+                    : context.tokens()
+                            .leaseToken(
+                                    Math.min(holder.token(), context.tokens().largestStoreToken()), 0);
+            if (holder.state() == Holder.State.QUARANTINED) {
+                return Holder.quarantined(holder.owner(), token, holder.rest());
+            }
+            return holder.lease()
+                    .map(lease -> Holder.of(holder.owner(), token, holder.rest(), lease))
+                    .orElseGet(() -> Holder.of(holder.owner(), token, holder.rest()));
+        } finally {
+            context.unlock();
+        }
+    }
+
+    /** Ends all holds as lost, and returns them. The caller must release their claims. */
+    List<Hold> close() {
+        List<Hold> all = List.copyOf(holds.values());
+        for (Hold hold : all) {
+            end(hold, Hold.State.LOST);
+            notifyLoss(hold, context.api().lossByClose(hold.claim().name(), hold.token(), context.store()));
+        }
+        log.flush();
+        return all;
+    }
+
+    int size() {
+        return holds.size();
+    }
+}

@@ -1,0 +1,102 @@
+package dev.mortise.lock.internal.engine;
+
+import dev.mortise.lock.LockException;
+import dev.mortise.lock.Loss;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.spi.Claim;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Logs lost leases and failing renewals. An outage affects every lease at once, so each kind has a rate limit. Guarded by
+ * the engine's mutex; the logger is called on another thread, because it may block.
+ */
+final class LeaseLog {
+    private static final Logger LOG = System.getLogger("dev.mortise.lock.leases");
+    private static final int MOST_PER_WINDOW = 10;
+    private static final long WINDOW = TimeUnit.SECONDS.toNanos(10);
+
+    private final EngineContext context;
+    private final Topic losses = new Topic(Level.WARNING, "were lost");
+    private final Topic failures = new Topic(Level.WARNING, "could not be renewed");
+    private final Topic closed = new Topic(Level.INFO, "ended because their client was closed");
+
+    LeaseLog(EngineContext context) {
+        this.context = context;
+    }
+
+    void lost(Hold hold, Loss loss) {
+        Throwable cause = context.api().cause(loss);
+        String why;
+        if (cause != null) {
+            why = "; last error: " + describe(cause);
+        } else if (loss.reason() == Loss.Reason.REVOKED) {
+            why = context.isClosed() ? "" : "; the lock was broken, or the store lost its data or the session";
+        } else {
+            why = hold.endsAtLimit() ? "" : "; no renewal failed, so this process was probably paused";
+        }
+        (context.isClosed() ? closed : losses).add("lost after " + heldFor(hold) + ": " + loss + why);
+    }
+
+    void renewalFailed(Hold hold, Throwable failure) {
+        failures.add("the lease of '" + Claim.printable(hold.claim().name()) + "' with token " + hold.token() + " in "
+                + context.store() + ", held for " + heldFor(hold) + ", could not be renewed and is lost in "
+                + Nanos.seconds(hold.end() - context.now()) + " unless a retry succeeds: " + describe(failure));
+    }
+
+    private String heldFor(Hold hold) {
+        return Nanos.seconds(context.now() - hold.acquiredAt());
+    }
+
+    private static String describe(Throwable failure) {
+        return failure instanceof LockException ? String.valueOf(failure.getMessage()) : failure.toString();
+    }
+
+    /** Logs the numbers of omitted messages now. */
+    void flush() {
+        List.of(losses, failures, closed).forEach(Topic::summarise);
+    }
+
+    private final class Topic {
+        private final Level level;
+        private final String what;
+        private long windowEnd;
+        private int logged;
+        private long omitted;
+        private String lastOmitted = "";
+
+        Topic(Level level, String what) {
+            this.level = level;
+            this.what = what;
+        }
+
+        void add(String message) {
+            if (logged == 0 || Nanos.reached(context.now(), windowEnd)) {
+                windowEnd = context.now() + WINDOW;
+                logged = 0;
+            }
+            if (logged < MOST_PER_WINDOW) {
+                logged++;
+                log(message);
+                return;
+            }
+            lastOmitted = message;
+            if (omitted++ == 0 && context.isOpen()) {
+                Alarms.Alarm unused = context.alarms().at(windowEnd, this::summarise);
+            }
+        }
+
+        void summarise() {
+            if (omitted > 0) {
+                log(omitted + " more leases in " + context.store() + " " + what + "; the last message: " + lastOmitted);
+                omitted = 0;
+            }
+        }
+
+        private void log(String message) {
+            context.workers().waiting().execute(() -> LOG.log(level, message));
+        }
+    }
+}

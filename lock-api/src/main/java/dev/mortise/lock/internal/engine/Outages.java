@@ -1,0 +1,120 @@
+package dev.mortise.lock.internal.engine;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.spi.Claim;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Tracks the transient failures that waiters meet, and decides when to retry and when to give up. An outage belongs to
+ * a name, because one shard or row can fail alone. Guarded by the engine's mutex.
+ */
+final class Outages {
+    private static final Logger LOG = System.getLogger("dev.mortise.lock");
+    private static final long FIRST_DELAY = TimeUnit.MILLISECONDS.toNanos(50);
+    private static final long LONGEST_DELAY = TimeUnit.SECONDS.toNanos(1);
+    private static final long WARNING_INTERVAL = TimeUnit.MINUTES.toNanos(1);
+
+    private record Outage(long since, long delay, Throwable lastFailure) {}
+
+    private final Map<String, Outage> outages = new HashMap<>();
+    private final Map<String, List<Consumer<@Nullable Throwable>>> checks = new HashMap<>();
+    private long nextWarning;
+    private final EngineContext context;
+    private final Undos undos;
+
+    Outages(EngineContext context, Undos undos) {
+        this.context = context;
+        this.undos = undos;
+        nextWarning = context.now();
+    }
+
+    boolean isRetryable(@Nullable Throwable failure) {
+        return context.outageLimit() > 0 && failure instanceof LockStoreException known && known.isTransient();
+    }
+
+    /** Records a retryable failure, and returns when to retry. */
+    long failed(String name, Throwable failure) {
+        long now = context.now();
+        Outage before = outages.get(name);
+        Outage outage = before == null
+                ? new Outage(now, FIRST_DELAY, failure)
+                : new Outage(before.since(), Math.min(2 * before.delay(), LONGEST_DELAY), failure);
+        outages.put(name, outage);
+        if (before != null && Nanos.reached(now, nextWarning)) {
+            nextWarning = now + WARNING_INTERVAL;
+            LOG.log(Level.WARNING, "retrying: " + failure.getMessage());
+        }
+        return now + context.jitter(outage.delay());
+    }
+
+    /** The store has responded to an acquire of this name. */
+    void responded(String name) {
+        if (outages.remove(name) != null) {
+            undos.retryNow(name);
+        }
+    }
+
+    /** No waiter retries this name any more. */
+    void forget(String name) {
+        outages.remove(name);
+    }
+
+    /** Null unless an outage is in progress. */
+    @Nullable
+    Throwable lastFailure(String name) {
+        Outage outage = outages.get(name);
+        return outage == null ? null : outage.lastFailure();
+    }
+
+    /** Whether the waiter's patience has ended or, if that is unlimited, the outage limit. */
+    boolean mustGiveUp(Waiter waiter) {
+        Outage outage = outages.get(waiter.name());
+        long now = context.now();
+        return (waiter.isUnlimited() && outage != null)
+                ? now - Nanos.later(outage.since(), waiter.start()) >= context.outageLimit()
+                : waiter.isOver(now);
+    }
+
+    /** Reads from the store, and reports a retryable failure or null. Concurrent checks share one request. */
+    void check(String name, Consumer<@Nullable Throwable> result) {
+        List<Consumer<@Nullable Throwable>> waiting = checks.computeIfAbsent(name, n -> new ArrayList<>());
+        waiting.add(result);
+        if (waiting.size() > 1) {
+            return;
+        }
+        Consumer<@Nullable Throwable> report = failure -> {
+            if (checks.remove(name, waiting)) {
+                waiting.forEach(each -> each.accept(failure));
+            }
+        };
+        Alarms.Alarm timeout =
+                context.alarms().at(context.now() + context.callTimeout(), () -> report.accept(noResponse(name)));
+        context.gateway().ping(name, context.workers().waiting(), (held, error) -> {
+            context.lock();
+            try {
+                context.alarms().cancel(timeout);
+                report.accept(isRetryable(error) ? error : null);
+            } finally {
+                context.unlock();
+            }
+        });
+    }
+
+    private LockStoreException noResponse(String name) {
+        return LockStoreException.transientFailure(
+                context.store(),
+                "acquire of '" + Claim.printable(name) + "': no response in time",
+                "check that the store runs and can be reached",
+                false,
+                null);
+    }
+}

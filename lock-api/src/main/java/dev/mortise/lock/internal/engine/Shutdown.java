@@ -1,0 +1,155 @@
+package dev.mortise.lock.internal.engine;
+
+import dev.mortise.lock.Lease;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * Closes a client without giving a lock away under running work. A claim is released once its holder's loss callbacks
+ * and body have returned, or else at its deadline.
+ */
+final class Shutdown {
+    private record Body(Thread thread, List<Hold> holds, CompletableFuture<Void> returned) {}
+
+    /** Guarded by the engine's mutex. */
+    private final Map<Lease, Body> bodies = new HashMap<>();
+
+    private final EngineContext context;
+    private final Undos undos;
+    private final HoldTable holds;
+    private final Waiters waiters;
+    private final Adoption adoption;
+
+    Shutdown(EngineContext context, Undos undos, HoldTable holds, Waiters waiters, Adoption adoption) {
+        this.context = context;
+        this.undos = undos;
+        this.holds = holds;
+        this.waiters = waiters;
+        this.adoption = adoption;
+    }
+
+    /** Registers a body that runs on this thread. Throws if the lease is already lost. */
+    void enterBody(Lease lease, List<Hold> needed) {
+        context.lock();
+        try {
+            lease.ensureHeld();
+            bodies.put(lease, new Body(Thread.currentThread(), needed, new CompletableFuture<>()));
+        } finally {
+            context.unlock();
+        }
+    }
+
+    void exitBody(Lease lease) {
+        context.lock();
+        try {
+            Objects.requireNonNull(bodies.remove(lease)).returned().complete(null);
+        } finally {
+            context.unlock();
+        }
+    }
+
+    /**
+     * Waits at most one call timeout for the holders, then for the releases. Does nothing if already closed.
+     *
+     * @param dispose closes the backend and the threads. While a holder still works it is deferred, because closing a
+     *     session would end the claims in it
+     */
+    void close(Runnable dispose) {
+        List<CompletableFuture<Void>> all = new ArrayList<>();
+        List<CompletableFuture<Void>> awaited = new ArrayList<>();
+        context.lock();
+        try {
+            if (context.isClosed()) {
+                return;
+            }
+            context.markClosed();
+            List<Waiter> ended = waiters.close();
+            context.alarms().clear();
+            adoption.close();
+            Map<Hold, List<Body>> users = new HashMap<>();
+            for (Body body : bodies.values()) {
+                body.holds()
+                        .forEach(hold -> users.computeIfAbsent(hold, unused -> new ArrayList<>())
+                                .add(body));
+            }
+            for (Hold hold : holds.close()) {
+                all.add(releaseWhenStopped(hold, users.getOrDefault(hold, List.of()), awaited));
+            }
+            if (!allOf(all).isDone()) {
+                // Closing the backend would end their calls, but it is deferred, and may be waiting for one of these
+                // threads.
+                ended.forEach(Waiter::abortCall);
+            }
+            // A body's release or hand-over that is in flight needs the backend too.
+            for (Body body : bodies.values()) {
+                if (body.holds().stream().anyMatch(hold -> hold.state() != Hold.State.LOST) && !isCaller(body)) {
+                    awaited.add(body.returned());
+                }
+            }
+        } finally {
+            context.unlock();
+        }
+        Workers.CallerExecutor here = context.workers().here();
+        here.awaitUninterruptibly(within(context.callTimeout(), allOf(awaited)));
+        CompletableFuture<Void> stopped = allOf(all);
+        boolean stillWorking = !stopped.isDone();
+        here.awaitUninterruptibly(flushReleases());
+        if (stillWorking) {
+            CompletableFuture<Void> unused = stopped.thenCompose(done -> flushReleases())
+                    .thenRunAsync(dispose, context.workers().waiting());
+        } else {
+            dispose.run();
+        }
+    }
+
+    private CompletableFuture<Void> releaseWhenStopped(
+            Hold hold, List<Body> users, List<CompletableFuture<Void>> awaited) {
+        CompletableFuture<Void> notified = hold.lossSignal().delivered();
+        CompletableFuture<Void> stopped =
+                allOf(List.of(notified, allOf(users.stream().map(Body::returned).toList())));
+        CompletableFuture<Void> sent = within(hold.end() - context.now(), stopped)
+                .thenRun(() -> {
+                    context.lock();
+                    try {
+                        undos.abandon(hold);
+                    } finally {
+                        context.unlock();
+                    }
+                });
+        awaited.add(users.stream().anyMatch(Shutdown::isCaller) ? notified : sent);
+        return sent;
+    }
+
+    /** A body that closes its own client cannot be waited for. */
+    private static boolean isCaller(Body body) {
+        return body.thread().equals(Thread.currentThread());
+    }
+
+    private CompletableFuture<Void> flushReleases() {
+        CompletableFuture<Void> flushed = new CompletableFuture<>();
+        context.lock();
+        try {
+            undos.hurry(flushed);
+        } finally {
+            context.unlock();
+        }
+        return flushed;
+    }
+
+    /** Completes the future after this time at the latest. */
+    private CompletableFuture<Void> within(long nanos, CompletableFuture<Void> future) {
+        if (!future.isDone()) {
+            context.time().schedule(Duration.ofNanos(Math.max(0, nanos)), () -> future.complete(null));
+        }
+        return future;
+    }
+
+    private static CompletableFuture<Void> allOf(List<CompletableFuture<Void>> futures) {
+        return CompletableFuture.allOf(futures.toArray(CompletableFuture<?>[]::new));
+    }
+}

@@ -1,0 +1,228 @@
+package dev.mortise.lock.internal.engine;
+
+import dev.mortise.lock.LockEvent;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.Owners;
+import dev.mortise.lock.spi.Claim;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Releases unwanted claims in the background: those of acquires without a response, lost or leaked leases, and late
+ * grants. Each release is retried until the store acknowledges it or the claim must have expired. Guarded by the
+ * engine's mutex.
+ */
+final class Undos {
+    private static final Logger LOG = System.getLogger("dev.mortise.lock");
+
+    private final EngineContext context;
+    private final Set<Undo> undos = new LinkedHashSet<>();
+    private @Nullable CompletableFuture<Void> allDone;
+
+    /** When the store last acknowledged a release. */
+    private long lastAcknowledged;
+
+    Undos(EngineContext context) {
+        this.context = context;
+        lastAcknowledged = context.now();
+    }
+
+    private static final class Undo {
+        final Claim claim;
+        final long token;
+        boolean again;
+        long giveUp;
+        int failures;
+
+        /** The number of the call in flight, or zero. The response to a call that timed out is ignored. */
+        int calling;
+
+        int calls;
+
+        /** The retry after a failed call, until it is sent. */
+        Alarms.@Nullable Alarm retry;
+
+        Alarms.@Nullable Alarm timeout;
+
+        Undo(Claim claim, long token, boolean again, long giveUp) {
+            this.claim = claim;
+            this.token = token;
+            this.again = again;
+            this.giveUp = giveUp;
+        }
+    }
+
+    /**
+     * Starts releasing a claim.
+     *
+     * @param again whether to release it once more a lease later, because an acquire without a response may reach the
+     *     store after the first release
+     */
+    void add(Claim claim, long token, boolean again) {
+        Undo undo = new Undo(claim, token, again, context.now() + context.expiryBound(claim));
+        undos.add(undo);
+        send(undo);
+    }
+
+    /** Releases the claim of a hold that ended without its holder's release, unless it keeps a reservation. */
+    void abandon(Hold hold) {
+        if (!Owners.is(hold.claim().owner(), Owners.State.IN_USE)) {
+            add(hold.claim(), hold.token(), false);
+        }
+    }
+
+    private void send(Undo undo) {
+        if (undo.calling != 0 || !undos.contains(undo)) {
+            return;
+        }
+        context.alarms().cancel(undo.retry);
+        undo.retry = null;
+        int call = ++undo.calls;
+        undo.calling = call;
+        setTimeout(undo, call);
+        // A call that timed out while it waited for a thread is not sent.
+        Executor current = task -> context.workers().undos().execute(() -> {
+            if (isCurrent(undo, call)) {
+                task.run();
+            }
+        });
+        context.gateway().release(undo.claim, current, (live, error) -> {
+            Throwable failure = error;
+            if (failure == null && live == null) {
+                failure = context.invalidResponse("release", undo.claim.name(), "the backend returned null");
+            }
+            context.lock();
+            try {
+                if (undo.calling == call) {
+                    context.alarms().cancel(undo.timeout);
+                }
+                undone(undo, call, failure);
+            } finally {
+                context.unlock();
+            }
+        });
+    }
+
+    /** A closing client retries nothing, so its releases may queue for as long as the store acknowledges others. */
+    private void setTimeout(Undo undo, int call) {
+        long start = context.now();
+        undo.timeout = context.alarms().at(start + 2 * context.callTimeout(), () -> {
+            if (context.isClosed() && lastAcknowledged - start > 0 && !Nanos.reached(context.now(), undo.giveUp)) {
+                setTimeout(undo, call);
+            } else {
+                undone(
+                        undo,
+                        call,
+                        new LockStoreException(
+                                context.store(),
+                                "release of " + undo.claim + " timed out",
+                                "check that the store responds",
+                                true,
+                                null));
+            }
+        });
+    }
+
+    private boolean isCurrent(Undo undo, int call) {
+        context.lock();
+        try {
+            return undo.calling == call && undos.contains(undo);
+        } finally {
+            context.unlock();
+        }
+    }
+
+    private void undone(Undo undo, int call, @Nullable Throwable error) {
+        if (undo.calling != call) {
+            return;
+        }
+        undo.calling = 0;
+        long now = context.now();
+        if (error == null) {
+            lastAcknowledged = now;
+            if (undo.again && !context.isClosed()) {
+                undo.again = false;
+                undo.failures = 0;
+                long lease = Nanos.of(undo.claim.lease());
+                undo.giveUp = now + lease + context.expiryBound(undo.claim);
+                context.alarms().at(now + lease, () -> send(undo));
+            } else {
+                forget(undo);
+            }
+            return;
+        }
+        context.events().publish(LockEvent.Kind.UNRELEASED, undo.claim, undo.token, 0, 0, error);
+        if (context.isClosed() || Nanos.reached(now, undo.giveUp)) {
+            LOG.log(
+                    Level.WARNING,
+                    context.store() + " did not acknowledge the release of " + undo.claim
+                            + "; the claim expires within "
+                            + Nanos.seconds(Nanos.of(context.guarantees().freedWithin(undo.claim.lease()))),
+                    error);
+            forget(undo);
+            return;
+        }
+        long backOff =
+                Math.min(Nanos.of(undo.claim.lease()) / 3, (context.callTimeout() / 16) << Math.min(undo.failures, 10));
+        undo.failures++;
+        undo.retry = context.alarms().at(now + Math.max(backOff, 1), () -> send(undo));
+    }
+
+    private void forget(Undo undo) {
+        undos.remove(undo);
+        if (allDone != null && undos.isEmpty()) {
+            allDone.complete(null);
+        }
+    }
+
+    /** Skips the back-off of this name's failed releases, whose claims may block a waiter. */
+    void retryNow(String name) {
+        for (Undo undo : undos) {
+            if (undo.retry != null && undo.claim.name().equals(name)) {
+                send(undo);
+            }
+        }
+    }
+
+    /**
+     * Sends all pending releases now. Completes {@code done} when none is left, or when the store has acknowledged
+     * none for a call timeout.
+     */
+    void hurry(CompletableFuture<Void> done) {
+        allDone = done;
+        List.copyOf(undos).forEach(this::send);
+        if (undos.isEmpty()) {
+            done.complete(null);
+        } else {
+            context.workers().addUndoThreads(undos.size());
+            completeWhenStalled(done, context.now());
+        }
+    }
+
+    private void completeWhenStalled(CompletableFuture<Void> done, long since) {
+        context.time().schedule(Duration.ofNanos(Math.max(0, since + context.callTimeout() - context.now())), () -> {
+            context.lock();
+            try {
+                if (!done.isDone() && lastAcknowledged - since > 0) {
+                    completeWhenStalled(done, lastAcknowledged);
+                } else {
+                    done.complete(null);
+                }
+            } finally {
+                context.unlock();
+            }
+        });
+    }
+
+    int size() {
+        return undos.size();
+    }
+}

@@ -1,0 +1,384 @@
+package dev.mortise.lock.internal.engine;
+
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.Owners;
+import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/** One call of acquire. Guarded by the engine's mutex. */
+final class Waiter {
+    enum State {
+        /** The waiter is behind others in the queue of its name. */
+        QUEUED,
+        /** The waiter's request is in flight. */
+        CALLING,
+        /** The waiter is first in the queue, and waits to retry, for the throttle, or for this client's own hold to end. */
+        PAUSING,
+        /** The waiter has a result, or was abandoned. */
+        DONE
+    }
+
+    /** The longest delay between the attempts of a short wait, as a multiple of the store's suggested delay. */
+    private static final int LONGEST_PAUSE = 16;
+
+    /** The time for which one holder has been in the way, divided by this, is the delay of a long wait. */
+    private static final int WAIT_PER_PAUSE = 8;
+
+    /** The limit of that delay. With jitter, it allows at most two requests a second. */
+    private static final long IDLE_PAUSE = TimeUnit.SECONDS.toNanos(1);
+
+    /** The longest time for which the requests of younger waits may overtake a request. */
+    private static final long LONGEST_YIELD = TimeUnit.SECONDS.toNanos(10);
+
+    private final EngineContext context;
+    private final String name;
+    private final LeaseOptions options;
+    private final boolean isQueued;
+    private final long start;
+    private final long end;
+    private final Executor on;
+    private final boolean isAsync;
+    private final Caller caller = Caller.of("acquire");
+    private final CompletableFuture<Optional<Lease>> done = new CompletableFuture<>();
+
+    private State state = State.QUEUED;
+
+    /** The order of arrival within this client. */
+    private long number;
+
+    /** False if the current attempt is part of another caller's release request. */
+    private boolean sendsItself = true;
+
+    private @Nullable Claim claim;
+
+    /** The number of the last waiter that arrived before {@link #claim} was sent. */
+    private long lastWaiter;
+
+    private Gateway.@Nullable Call call;
+    private Alarms.@Nullable Alarm alarm;
+    private Alarms.@Nullable Alarm warning;
+
+    /** Undoes the claim of an abandoned call that does not return. */
+    private Alarms.@Nullable Alarm orphan;
+
+    /** The request that waits in the throttle. It ends with {@link #alarm}. */
+    private Throttle.@Nullable Request deferred;
+
+    /** The throttle's admission of the call in flight. */
+    private Throttle.@Nullable Request admitted;
+
+    private boolean isRetrying;
+
+    private @Nullable Hold granted;
+    private long pause;
+    private long sentAt;
+    /** When the only claim that can be flagged as never renewed was sent. */
+    private long firstSentAt;
+
+    /** The latest end of the holder's lease, according to the last refusal. */
+    private long heldUntil;
+
+    /** The first refusal since the lock last changed hands, as far as the refusals show. */
+    private long heldSince;
+
+    Waiter(
+            EngineContext context,
+            String name,
+            LeaseOptions options,
+            boolean isQueued,
+            long patience,
+            Executor on,
+            boolean isAsync) {
+        this.context = context;
+        this.name = name;
+        this.options = options;
+        this.isQueued = isQueued;
+        this.start = context.now();
+        this.end = start + patience;
+        this.on = on;
+        this.isAsync = isAsync;
+    }
+
+    String name() {
+        return name;
+    }
+
+    boolean isQueued() {
+        return isQueued;
+    }
+
+    boolean isAsync() {
+        return isAsync;
+    }
+
+    /** Whether the last attempt was refused or failed, and nothing has shown since that the lock is free. */
+    boolean isRetrying() {
+        return isRetrying;
+    }
+
+    void attemptFailed() {
+        isRetrying = true;
+    }
+
+    /** The first request's rank in the throttle. A call with little patience overtakes a burst of long waits. */
+    long firstRank(long now) {
+        return Nanos.earlier(now + LONGEST_YIELD, end);
+    }
+
+    /** The retry's rank in the throttle. Short waits go before long ones, and so do waits that are about to end. */
+    long retryRank(long now) {
+        return Nanos.earlier(now + Math.min(now - start, LONGEST_YIELD), end);
+    }
+
+    long start() {
+        return start;
+    }
+
+    long end() {
+        return end;
+    }
+
+    Caller caller() {
+        return caller;
+    }
+
+    State state() {
+        return state;
+    }
+
+    CompletableFuture<Optional<Lease>> done() {
+        return done;
+    }
+
+    @Nullable
+    Hold granted() {
+        return granted;
+    }
+
+    /** Whether store calls run on the thread that waits for them. */
+    boolean runsOwnCalls() {
+        return on instanceof Workers.CallerExecutor here && here.isCallingThread();
+    }
+
+    Duration left(long now) {
+        return isQueued && !isOver(now) ? Duration.ofNanos(end - now) : Duration.ZERO;
+    }
+
+    boolean isOver(long now) {
+        return Nanos.reached(now, end);
+    }
+
+    boolean isUnlimited() {
+        return end - start >= Nanos.FOREVER;
+    }
+
+    void arrived(long number) {
+        this.number = number;
+    }
+
+    void setAlarm(long at, Runnable action) {
+        cancelAlarm();
+        alarm = context.alarms().at(at, action);
+    }
+
+    void cancelAlarm() {
+        context.alarms().cancel(alarm);
+        if (deferred != null && deferred.isQueued()) {
+            deferred.end();
+        }
+        deferred = null;
+    }
+
+    /** Pauses until the throttle admits the request, or else gives up at {@code until}. */
+    void defer(Throttle.Request request, long until, Runnable giveUp) {
+        state = State.PAUSING;
+        setAlarm(until, giveUp);
+        deferred = request;
+    }
+
+    boolean isDeferred() {
+        return deferred != null;
+    }
+
+    void admit(Throttle.Request request) {
+        admitted = request;
+    }
+
+    /** Frees the slot of a call that has returned, or is not expected to. */
+    void freeSlot() {
+        if (admitted != null) {
+            admitted.end();
+        }
+    }
+
+    void warnAfterOneLease(Runnable action) {
+        warning = context.alarms().at(start + Nanos.of(options.lease()), action);
+    }
+
+    /** Pauses until {@code until} or the end of the patience, whichever is first. */
+    void pauseUntil(long until, Runnable then) {
+        state = State.PAUSING;
+        setAlarm(Nanos.earlier(until, end), then);
+    }
+
+    void unpause() {
+        state = State.QUEUED;
+    }
+
+    /** Whether the next attempt is the first of a hold that one lease covers, on a store that can revoke. */
+    boolean needsNoRenewal() {
+        return claim == null
+                && options.holdAtMost() <= Nanos.of(options.lease())
+                && context.guarantees().outlivesClient();
+    }
+
+    /** Starts an attempt with a new owner. Unless {@link #send} follows, another caller's release carries it. */
+    Claim beginAttempt(long lastWaiter, boolean neverRenewed) {
+        cancelAlarm();
+        call = null;
+        sendsItself = false;
+        state = State.CALLING;
+        sentAt = context.now();
+        String owner = context.newOwner();
+        if (neverRenewed) {
+            owner = Owners.flagged(owner, Owners.Flag.NEVER_RENEWED);
+            firstSentAt = sentAt;
+        }
+        Claim next = context.limited(Claim.of(name, owner, options.lease()), options.holdAtMost());
+        claim = next;
+        this.lastWaiter = lastWaiter;
+        return next;
+    }
+
+    void send(Claim claim, Duration patience, Gateway.Callback<Attempt> response) {
+        sendsItself = true;
+        call = context.gateway().acquire(claim, patience, on, response);
+    }
+
+    void adopt(Grant held, Claim heir, Gateway.Callback<Grant> response) {
+        context.gateway().adopt(held, heir, on, response);
+    }
+
+    boolean isLatest(Claim other) {
+        return claim != null && claim.equals(other);
+    }
+
+    void callReturned() {
+        context.alarms().cancel(orphan);
+        freeSlot();
+    }
+
+    void interruptCall() {
+        if (state == State.CALLING && call != null) {
+            call.interrupt();
+        }
+    }
+
+    void abortCall() {
+        if (call != null) {
+            call.abort();
+        }
+    }
+
+    /** Interrupts a call in progress, and undoes its claim if it does not return within the call timeout. */
+    void abandonCall(Undos undos) {
+        Claim sent = claim;
+        // A thread that runs its own calls gets here only if its call has not begun, and never will.
+        if (state == State.CALLING && (!runsOwnCalls() || !sendsItself) && sent != null) {
+            interruptCall();
+            orphan = context.alarms().at(context.now() + context.callTimeout(), () -> {
+                undos.add(sent, 0, true);
+                freeSlot();
+            });
+        }
+    }
+
+    /**
+     * Returns when to retry. The delay doubles while the same lease is in the way and resets when another has begun,
+     * because a lock that changes hands is soon free. Behind one holder, it is at least a fixed share of the time
+     * waited, up to {@link #IDLE_PAUSE}. It never extends past the known end of the holder's lease.
+     */
+    long nextRetry(@Nullable Attempt held, long now) {
+        long shortest = held == null ? context.callTimeout() / 16 : Nanos.of(held.pause());
+        boolean first = pause == 0;
+        boolean another = false;
+        boolean changedHands = false;
+        if (held != null && held.rest().isPresent()) {
+            long rest = Nanos.of(held.rest().get());
+            // Another lease has begun if the earliest possible end of this one is after the latest possible end of the
+            // previous one.
+            long shift = sentAt + rest - heldUntil;
+            another = !first && shift > 1_000_000;
+            // A renewal moves the end by a third of the lease, so a smaller shift shows a new holder.
+            changedHands = another && shift < rest / 4;
+            heldUntil = now + rest;
+        }
+        pause = first || another ? shortest : Math.min(pause * 2, shortest * LONGEST_PAUSE);
+        if (first || changedHands) {
+            heldSince = now;
+        }
+        long wake = now + context.jitter(Math.max(pause, Math.min((now - heldSince) / WAIT_PER_PAUSE, IDLE_PAUSE)));
+        if (held != null && held.rest().isPresent()) {
+            wake = Nanos.earlier(wake, now + Nanos.of(held.rest().get()) + 1_000_000);
+        }
+        return wake;
+    }
+
+    void resetBackOff() {
+        pause = 0;
+        isRetrying = false;
+    }
+
+    Hold firstTurn(Grant grant, long now) {
+        if (Owners.has(grant.owner(), Owners.Flag.NEVER_RENEWED)) {
+            // A resent request restarts the lease, perhaps after a revoke has read the remaining time.
+            Grant first =
+                    grant.claim().granted(grant.lease(), grant.token(), Nanos.earlier(grant.since(), firstSentAt));
+            return new Hold(first, context.tokens(), 0, options.holdAtMost(), now, caller, options.reported());
+        }
+        // For an earlier attempt, the queue at the time of sending is no longer known.
+        return new Hold(
+                grant,
+                context.tokens(),
+                isLatest(grant.claim()) ? lastWaiter : 0,
+                options.holdAtMost(),
+                now,
+                caller,
+                options.reported());
+    }
+
+    boolean mayTakeTurnAfter(Hold hold, long now) {
+        return hold.mayServe(number, options, now);
+    }
+
+    Hold turnAfter(Hold hold, long now) {
+        return hold.next(options, caller, now);
+    }
+
+    /** When to stop waiting locally for this hold and join a fair store's queue. */
+    long joinsStoreQueueAt(Hold hold, long now) {
+        return hold.joinQueueAt(number, options, now);
+    }
+
+    void grant(Hold hold) {
+        granted = hold;
+    }
+
+    /** Ends the wait. The caller completes {@link #done()} after it has updated the queue. */
+    void finish(@Nullable Throwable failure) {
+        state = State.DONE;
+        cancelAlarm();
+        context.alarms().cancel(warning);
+        if (granted == null && options.reported()) {
+            context.events().waited(name, claim == null ? "" : claim.owner(), context.now() - start, failure);
+        }
+    }
+}

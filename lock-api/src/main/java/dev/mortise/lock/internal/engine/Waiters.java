@@ -1,0 +1,547 @@
+package dev.mortise.lock.internal.engine;
+
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockEvent;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.Owners;
+import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The pending acquires of one client. Each name has a FIFO queue, whose head alone calls the store; an acquire without
+ * patience bypasses it. {@link Throttle} bounds the requests of all names together. Guarded by the engine's mutex.
+ */
+final class Waiters {
+    private static final Logger LOG = System.getLogger("dev.mortise.lock");
+
+    private final Map<String, LinkedHashSet<Waiter>> queues = new HashMap<>();
+    private final Set<Waiter> unqueued = new HashSet<>();
+    private long numbers;
+
+    /** When the store last responded to an acquire. */
+    private long respondedAt;
+
+    private final EngineContext context;
+    private final Undos undos;
+    private final HoldTable holds;
+    private final Outages outages;
+    private final Throttle throttle;
+
+    Waiters(EngineContext context, Undos undos, HoldTable holds) {
+        this.context = context;
+        this.undos = undos;
+        this.holds = holds;
+        outages = new Outages(context, undos);
+        throttle = new Throttle(context);
+        respondedAt = context.now();
+    }
+
+    /**
+     * Acquires on the calling thread.
+     *
+     * @param wait whether to join the queue; if not, one request is sent
+     */
+    Optional<Lease> acquire(String name, LeaseOptions options, boolean wait, long patience)
+            throws InterruptedException {
+        if (Thread.interrupted()) {
+            throw new InterruptedException();
+        }
+        Workers.CallerExecutor here = context.workers().here();
+        Waiter waiter = start(name, options, wait, patience, here, false);
+        try {
+            here.await(waiter.done());
+        } catch (InterruptedException e) {
+            abandon(waiter);
+            releaseUnwanted(waiter);
+            throw e;
+        }
+        return EngineContext.result(waiter.done());
+    }
+
+    /** Acquires without blocking the caller. A lease that arrives after the future is complete is released. */
+    CompletableFuture<Optional<Lease>> acquireAsync(String name, LeaseOptions options, long patience) {
+        CompletableFuture<Optional<Lease>> given = new CompletableFuture<>();
+        Waiter waiter = start(name, options, true, patience, context.workers().waiting(), true);
+        // The future completes on a worker thread, because the user's stages run on the completing thread.
+        CompletableFuture<?> unused = waiter.done()
+                .whenComplete((lease, error) -> context.workers().completions().execute(() -> {
+                    boolean taken = error != null ? given.completeExceptionally(error) : given.complete(lease);
+                    if (!taken) {
+                        releaseUnwanted(waiter);
+                    }
+                }));
+        unused = given.whenComplete((lease, error) -> {
+            // Waiting for the mutex here would look like a stage that blocks.
+            if (!waiter.done().isDone()) {
+                abandon(waiter);
+            }
+        });
+        return given;
+    }
+
+    private Waiter start(String name, LeaseOptions options, boolean wait, long patience, Executor on, boolean async) {
+        Waiter waiter = new Waiter(context, name, options, wait && patience > 0, patience, on, async);
+        context.lock();
+        try {
+            if (context.isClosed()) {
+                throw context.closedException();
+            }
+            waiter.arrived(++numbers);
+            if (!waiter.isQueued()) {
+                if (holds.ownHold(name) != null) {
+                    finish(waiter, Optional.empty(), null);
+                } else {
+                    unqueued.add(waiter);
+                    sendAcquire(waiter);
+                }
+                return waiter;
+            }
+            LinkedHashSet<Waiter> queue = queues.computeIfAbsent(name, n -> new LinkedHashSet<>());
+            queue.add(waiter);
+            if (patience > Nanos.of(options.lease()) && waiter.runsOwnCalls()) {
+                waiter.warnAfterOneLease(() -> warnOfSelfDeadlock(waiter));
+            }
+            if (queue.size() == 1) {
+                sendOrPark(waiter);
+            } else {
+                waiter.setAlarm(waiter.end(), () -> timedOutInQueue(waiter, queue));
+            }
+            return waiter;
+        } finally {
+            context.unlock();
+        }
+    }
+
+    /** Ends a wait that never reached the head of its queue. It must not report an unavailable store as "held". */
+    private void timedOutInQueue(Waiter waiter, Set<Waiter> queue) {
+        Throwable failure = outages.lastFailure(waiter.name());
+        queue.remove(waiter);
+        unqueued.add(waiter);
+        if (holds.ownHold(waiter.name()) != null) {
+            finish(waiter, Optional.empty(), null);
+        } else if (failure == null
+                && throttle.hasBacklog()
+                && isKnownHeld(queue.iterator().next())) {
+            // A check for each of thousands of waits would bypass the throttle.
+            finish(waiter, Optional.empty(), null);
+        } else if (failure == null && context.outageLimit() > 0) {
+            // The head may be blocked in a call, or pausing after an old response.
+            outages.check(waiter.name(), found -> finish(waiter, Optional.empty(), found));
+        } else {
+            finish(waiter, Optional.empty(), failure);
+        }
+    }
+
+    /**
+     * Sends the head's request, or parks the head while this client holds the lock. During that time a request could
+     * only gain a position in a fair store's queue. A waiter that may get a turn needs no position, because it arrived
+     * before the holder's claim was sent, and so before every claim behind that one.
+     */
+    private void sendOrPark(Waiter head) {
+        // If ownHold finds the hold expired, it wakes a pausing head, which would then send two requests.
+        head.unpause();
+        Hold own = holds.ownHold(head.name());
+        if (own == null) {
+            sendAcquire(head);
+        } else if (!context.guarantees().fair()) {
+            park(head, head.end());
+        } else {
+            long now = context.now();
+            long until = head.joinsStoreQueueAt(own, now);
+            if (Nanos.reached(now, until)) {
+                sendAcquire(head);
+            } else {
+                park(head, until);
+            }
+        }
+    }
+
+    private void park(Waiter head, long until) {
+        outages.forget(head.name());
+        head.pauseUntil(until, () -> {
+            if (head.isOver(context.now())) {
+                finish(head, Optional.empty(), null);
+            } else {
+                sendOrPark(head);
+            }
+        });
+    }
+
+    /**
+     * Sends a request as soon as the throttle allows. A blocking caller's first request needs no other thread, and a
+     * waiter in a fair store must keep its place in the store's queue, so neither is throttled.
+     */
+    private void sendAcquire(Waiter waiter) {
+        if (context.guarantees().fair() || !(waiter.isAsync() || waiter.isRetrying())) {
+            send(waiter, true);
+            return;
+        }
+        waiter.cancelAlarm();
+        Consumer<Throttle.Request> send = request -> sendAdmitted(waiter, request);
+        Throttle.Request request = waiter.isRetrying()
+                ? throttle.retry(waiter.isAsync(), waiter.retryRank(context.now()), send)
+                : throttle.first(waiter.firstRank(context.now()), send);
+        if (request.isQueued()) {
+            // A retry gives up earlier, because it has a result, which a request that is cut off would turn into an
+            // error.
+            long grace = waiter.isRetrying() ? context.callTimeout() / 2 : context.callTimeout();
+            waiter.defer(request, waiter.end() + grace, () -> timedOutInThrottle(waiter));
+        }
+    }
+
+    private void sendAdmitted(Waiter waiter, Throttle.Request request) {
+        boolean late = waiter.isDeferred() && waiter.isOver(context.now());
+        waiter.admit(request);
+        Claim claim = send(waiter, request.mayBlock());
+        if (late) {
+            // The time in the throttle counts toward the call timeout.
+            watchForHang(waiter, claim, waiter.end() + context.callTimeout());
+        }
+    }
+
+    /** Ends a wait whose last request was not sent. It must not report an unavailable store as "held". */
+    private void timedOutInThrottle(Waiter waiter) {
+        Throwable failure = outages.lastFailure(waiter.name());
+        if (failure == null && !isKnownHeld(waiter)) {
+            failure = LockStoreException.transientFailure(
+                    context.store(),
+                    "acquire of '" + Claim.printable(waiter.name()) + "' timed out behind this client's other requests",
+                    "check that the store responds, or allow more patience; nothing was acquired",
+                    false,
+                    null);
+        }
+        finish(waiter, Optional.empty(), failure);
+    }
+
+    /** Whether the last refusal may stand in for another request, because the store still responds. */
+    private boolean isKnownHeld(Waiter head) {
+        return head.isRetrying() && context.now() - respondedAt < context.callTimeout();
+    }
+
+    private Claim send(Waiter waiter, boolean mayBlock) {
+        // The flag counts a lease from the sending of the request, so that request must not wait in the store.
+        boolean neverRenewed = waiter.needsNoRenewal();
+        Duration left = neverRenewed || !mayBlock ? Duration.ZERO : waiter.left(context.now());
+        Claim claim = begin(waiter, left, neverRenewed);
+        Throwable retried = outages.lastFailure(waiter.name());
+        context.events().publish(LockEvent.Kind.ATTEMPT, claim, 0, 0, 0, waiter.isQueued() ? retried : null);
+        // A retry does not block in the store, because only a response shows that the outage is over.
+        Duration patience = retried == null ? left : Duration.ZERO;
+        waiter.send(claim, patience, (attempt, error) -> onResponse(waiter, claim, attempt, error));
+        return claim;
+    }
+
+    private Claim begin(Waiter waiter, Duration left, boolean neverRenewed) {
+        Claim claim = waiter.beginAttempt(numbers, neverRenewed);
+        long latest = Nanos.of(left) + 2 * context.callTimeout();
+        if (latest < Nanos.FOREVER) {
+            watchForHang(waiter, claim, context.now() + latest);
+        }
+        return claim;
+    }
+
+    /** Returns the head of the queue if it is pausing and can take over from a release; otherwise null. */
+    @Nullable
+    Waiter next(String name) {
+        LinkedHashSet<Waiter> queue = queues.get(name);
+        Waiter head = queue == null ? null : queue.iterator().next();
+        return head != null
+                        && head.state() == Waiter.State.PAUSING
+                        && !context.isClosed()
+                        && !head.isOver(context.now())
+                ? head
+                : null;
+    }
+
+    /** Ends the wait with a lease. */
+    void grant(Waiter waiter, Hold hold) {
+        waiter.grant(hold);
+        finish(waiter, Optional.of(holds.add(hold, hold.acquiredAt() - waiter.start())), null);
+    }
+
+    /** Starts an attempt that another caller's release will carry. {@link #onHandOff} must receive its result. */
+    Claim beginHandOff(Waiter waiter) {
+        return begin(waiter, Duration.ZERO, false);
+    }
+
+    /**
+     * Handles the result of an attempt that a release carried. The attempt is null if the backend made none, or failed.
+     */
+    void onHandOff(Waiter waiter, Claim claim, @Nullable Attempt attempt, @Nullable Throwable error) {
+        boolean unknown = attempt == null && error != null && EngineContext.mayHaveTakenEffect(error);
+        if (attempt != null || unknown) {
+            context.events().publish(LockEvent.Kind.ATTEMPT, claim, 0, 0, 0, null);
+        }
+        if (attempt != null) {
+            onResponse(waiter, claim, attempt, null);
+            return;
+        }
+        waiter.callReturned();
+        if (unknown) {
+            undos.add(claim, 0, true);
+        }
+        if (waiter.state() == Waiter.State.CALLING && waiter.isLatest(claim)) {
+            // The failure belongs to the releasing caller, so the waiter sends its own request.
+            if (waiter.isOver(context.now())) {
+                finish(waiter, Optional.empty(), null);
+            } else {
+                waiter.resetBackOff();
+                sendOrPark(waiter);
+            }
+        }
+    }
+
+    private void watchForHang(Waiter waiter, Claim claim, long due) {
+        waiter.setAlarm(due, () -> {
+            long now = context.now();
+            if (now - due > context.callTimeout()) {
+                // The alarm itself is late, so the whole process was paused, including the call.
+                watchForHang(waiter, claim, now + 2 * context.callTimeout());
+            } else {
+                hung(waiter, claim);
+            }
+        });
+    }
+
+    /** Fails a waiter whose backend call has not returned in time, so that the queue can move on. */
+    private void hung(Waiter waiter, Claim claim) {
+        waiter.interruptCall();
+        waiter.freeSlot();
+        undos.add(claim, 0, true);
+        finish(
+                waiter,
+                Optional.empty(),
+                new LockStoreException(
+                        context.store(),
+                        "acquire of '" + Claim.printable(claim.name()) + "' timed out",
+                        "check that the store responds; nothing stays acquired",
+                        true,
+                        null));
+    }
+
+    private void onResponse(Waiter waiter, Claim claim, @Nullable Attempt attempt, @Nullable Throwable error) {
+        context.lock();
+        try {
+            waiter.callReturned();
+            if (waiter.state() == Waiter.State.CALLING) {
+                waiter.cancelAlarm();
+            }
+            Throwable failure = error;
+            Grant grant = null;
+            if (failure == null) {
+                grant = attempt == null ? null : attempt.grant().orElse(null);
+                String wrong = attempt == null
+                        ? "the backend returned null"
+                        : grant == null ? null : context.checkGrant(grant, claim);
+                if (wrong != null) {
+                    failure = context.invalidResponse("acquire", claim.name(), wrong);
+                }
+            }
+            if (failure != null) {
+                if (EngineContext.mayHaveTakenEffect(failure)) {
+                    undos.add(claim, 0, true);
+                }
+                grant = null;
+            } else {
+                respondedAt = context.now();
+                outages.responded(waiter.name());
+            }
+            long now = context.now();
+            if (grant != null) {
+                boolean wanted = waiter.state() != Waiter.State.DONE && !context.isClosed();
+                Hold hold = waiter.firstTurn(grant, now);
+                if (wanted && !hold.isExpired(now) && !holds.outdated(grant)) {
+                    if (hold.isNeverRenewed() && hold.needsRenewal()) {
+                        replaceWithRenewable(waiter, grant);
+                    } else {
+                        grant(waiter, hold);
+                    }
+                    return;
+                }
+                // The grant has expired, is no longer wanted, or is older than a grant that this client holds.
+                undos.add(claim, hold.token(), false);
+            }
+            if (waiter.state() == Waiter.State.DONE) {
+                return;
+            }
+            waiter.attemptFailed();
+            if (failure != null && waiter.isQueued() && outages.isRetryable(failure)) {
+                retry(waiter, failure);
+            } else if (failure != null) {
+                finish(waiter, Optional.empty(), failure);
+            } else if (!waiter.isQueued() || waiter.isOver(now)) {
+                finish(waiter, Optional.empty(), null);
+            } else if (Owners.has(claim.owner(), Owners.Flag.NEVER_RENEWED)) {
+                sendOrPark(waiter);
+            } else {
+                pause(waiter, grant == null ? attempt : null, now);
+            }
+        } finally {
+            context.unlock();
+        }
+    }
+
+    /** The grant is too late or too short to last for the whole hold, and its flag forbids a renewal. */
+    private void replaceWithRenewable(Waiter waiter, Grant flagged) {
+        Claim heir = begin(waiter, Duration.ZERO, false);
+        waiter.adopt(flagged, heir, (grant, error) -> {
+            context.lock();
+            try {
+                if (grant == null) {
+                    undos.add(flagged.claim(), 0, false);
+                }
+                onResponse(
+                        waiter,
+                        heir,
+                        grant == null ? Attempt.held(Duration.ofMillis(1)) : Attempt.granted(grant),
+                        error);
+            } finally {
+                context.unlock();
+            }
+        });
+    }
+
+    private void retry(Waiter head, Throwable failure) {
+        head.pauseUntil(outages.failed(head.name(), failure), () -> sendOrPark(head));
+        List<Waiter> queue = new ArrayList<>(Objects.requireNonNull(queues.get(head.name())));
+        // Iterates from the back, so that no waiter that is about to give up becomes the head and sends a request.
+        Collections.reverse(queue);
+        for (Waiter waiter : queue) {
+            if (outages.mustGiveUp(waiter)) {
+                finish(waiter, Optional.empty(), failure);
+            }
+        }
+    }
+
+    private void pause(Waiter head, @Nullable Attempt held, long now) {
+        if (holds.ownHold(head.name()) != null) {
+            park(head, head.end());
+        } else {
+            head.pauseUntil(head.nextRetry(held, now), () -> sendAcquire(head));
+        }
+    }
+
+    /** Makes the head of the queue retry now, because this client's own hold of the name has ended. */
+    void wake(String name) {
+        LinkedHashSet<Waiter> queue = queues.get(name);
+        if (queue != null) {
+            Waiter head = queue.iterator().next();
+            if (head.state() == Waiter.State.PAUSING) {
+                head.resetBackOff();
+                sendOrPark(head);
+            }
+        }
+    }
+
+    private void finish(Waiter waiter, Optional<Lease> lease, @Nullable Throwable failure) {
+        if (waiter.state() == Waiter.State.DONE) {
+            return;
+        }
+        waiter.finish(failure);
+        if (!unqueued.remove(waiter) && waiter.isQueued()) {
+            LinkedHashSet<Waiter> queue = queues.get(waiter.name());
+            if (queue != null) {
+                boolean wasHead = queue.iterator().next() == waiter;
+                queue.remove(waiter);
+                if (queue.isEmpty()) {
+                    queues.remove(waiter.name());
+                    outages.forget(waiter.name());
+                } else if (wasHead && !context.isClosed()) {
+                    Waiter head = queue.iterator().next();
+                    head.cancelAlarm();
+                    sendOrPark(head);
+                }
+            }
+        }
+        if (failure != null) {
+            waiter.done().completeExceptionally(failure);
+        } else {
+            waiter.done().complete(lease);
+        }
+    }
+
+    /** Ends a wait whose caller has left. A grant that still arrives is undone. */
+    private void abandon(Waiter waiter) {
+        context.lock();
+        try {
+            if (waiter.state() == Waiter.State.DONE) {
+                return;
+            }
+            waiter.abandonCall(undos);
+            finish(waiter, Optional.empty(), null);
+        } finally {
+            context.unlock();
+        }
+    }
+
+    /** Releases a lease that its caller no longer wants. */
+    private void releaseUnwanted(Waiter waiter) {
+        context.lock();
+        try {
+            Hold hold = waiter.granted();
+            if (hold != null && hold.isActive()) {
+                holds.giveUp(hold);
+            }
+        } finally {
+            context.unlock();
+        }
+    }
+
+    private void warnOfSelfDeadlock(Waiter waiter) {
+        Hold hold = holds.ownHold(waiter.name());
+        if (hold != null
+                && hold.caller().threadId() == waiter.caller().threadId()
+                && waiter.state() != Waiter.State.DONE) {
+            Throwable both =
+                    new Throwable("acquire is waiting here", waiter.caller().stack());
+            both.addSuppressed(hold.caller().stack());
+            LOG.log(
+                    Level.WARNING,
+                    "a thread waits for the lock '" + Claim.printable(waiter.name())
+                            + "' that it acquired itself and still holds:"
+                            + " leases are not re-entrant, so it waits for itself",
+                    both);
+        }
+    }
+
+    /** Ends all waits permanently. Returns the waiters, whose threads may still be in a call to the store. */
+    List<Waiter> close() {
+        List<Waiter> all = new ArrayList<>(unqueued);
+        queues.values().forEach(all::addAll);
+        for (Waiter waiter : all) {
+            waiter.interruptCall();
+            finish(waiter, Optional.empty(), context.closedException());
+        }
+        return all;
+    }
+
+    int size(String name) {
+        LinkedHashSet<Waiter> queue = queues.get(name);
+        return queue == null ? 0 : queue.size();
+    }
+
+    /** Describes the sizes of the collections, for leak tests. */
+    @Override
+    public String toString() {
+        return "lines " + queues.size() + ", others " + unqueued.size();
+    }
+}

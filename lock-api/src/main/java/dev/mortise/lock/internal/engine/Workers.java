@@ -1,0 +1,244 @@
+package dev.mortise.lock.internal.engine;
+
+import dev.mortise.lock.VirtualTime;
+import dev.mortise.lock.internal.Threads;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * The threads of one client, by purpose; {@code docs/threads.md} lists them. They are separate so that a hung release
+ * cannot delay a renewal, and user code delays neither.
+ */
+public abstract class Workers {
+
+    /** Runs only renewals. */
+    abstract Executor renewals();
+
+    /** Runs background releases. */
+    abstract Executor undos();
+
+    /** Adds threads for the releases of a closing client. */
+    void addUndoThreads(int pending) {}
+
+    /** Runs tasks that may block for any time: asynchronous acquires, callbacks and listeners. */
+    public abstract Executor waiting();
+
+    /** Completes the user's futures, whose stages may block for any time. */
+    Executor completions() {
+        return waiting();
+    }
+
+    /** Returns an executor that runs its tasks on the calling thread, while that thread waits. */
+    abstract CallerExecutor here();
+
+    abstract void close();
+
+    /** A thread that runs tasks while it waits for a result, so that its own call to the store needs no other thread. */
+    public interface CallerExecutor extends Executor {
+        /** True if tasks run nowhere but in {@link #await}, on the thread that calls it. */
+        boolean isCallingThread();
+
+        /** Runs tasks until {@code done} is complete. */
+        void await(CompletableFuture<?> done) throws InterruptedException;
+
+        /** As {@link #await}, but continues through an interrupt and restores the flag afterwards. */
+        default void awaitUninterruptibly(CompletableFuture<?> done) {
+            boolean interrupted = Thread.interrupted();
+            try {
+                while (true) {
+                    try {
+                        await(done);
+                        return;
+                    } catch (InterruptedException e) {
+                        interrupted = true;
+                    }
+                }
+            } finally {
+                if (interrupted) {
+                    Thread.currentThread().interrupt();
+                }
+            }
+        }
+    }
+
+    public static Workers threads() {
+        return new Pools();
+    }
+
+    public static Workers in(VirtualTime time, ApiAccess api) {
+        return new Virtual(time, api);
+    }
+
+    private static final class Pools extends Workers {
+        private static final int MOST_UNDO_THREADS = 16;
+        private static final int RELEASES_PER_THREAD = 50;
+
+        private final ThreadPoolExecutor renewals = pool("mortise-renew");
+        private final ThreadPoolExecutor undos = pool("mortise-undo");
+        private final ExecutorService waiting = waitingThreads();
+        private final Executor completions =
+                waiting instanceof ThreadPoolExecutor ? new Completions(waiting()) : waiting();
+
+        private static ThreadPoolExecutor pool(String name) {
+            ThreadPoolExecutor pool = new ThreadPoolExecutor(
+                    2,
+                    2,
+                    10,
+                    TimeUnit.SECONDS,
+                    new LinkedBlockingQueue<>(),
+                    Threads.factory(name),
+                    (task, executor) -> {});
+            pool.allowCoreThreadTimeOut(true);
+            return pool;
+        }
+
+        /** Uses virtual threads on JDK 21 and later, and otherwise a cached pool of daemon threads. */
+        private static ExecutorService waitingThreads() {
+            try {
+                return (ExecutorService) Executors.class
+                        .getMethod("newVirtualThreadPerTaskExecutor")
+                        .invoke(null);
+            } catch (ReflectiveOperationException e) {
+                return Threads.cachedPool("mortise-wait");
+            }
+        }
+
+        @Override
+        Executor renewals() {
+            return renewals;
+        }
+
+        @Override
+        Executor undos() {
+            return undos;
+        }
+
+        @Override
+        void addUndoThreads(int pending) {
+            int threads = Math.min(MOST_UNDO_THREADS, pending / RELEASES_PER_THREAD);
+            if (threads > undos.getCorePoolSize()) {
+                undos.setMaximumPoolSize(threads);
+                undos.setCorePoolSize(threads);
+            }
+        }
+
+        @Override
+        public Executor waiting() {
+            return task -> {
+                try {
+                    waiting.execute(task);
+                } catch (RejectedExecutionException e) {
+                    // The client is closed, but a caller may still wait for the future that this task completes.
+                    Threads.factory("mortise-last").newThread(task).start();
+                }
+            };
+        }
+
+        @Override
+        Executor completions() {
+            return completions;
+        }
+
+        @Override
+        CallerExecutor here() {
+            return new Mailbox();
+        }
+
+        @Override
+        void close() {
+            renewals.shutdown();
+            undos.shutdown();
+            // Tasks that were already submitted, such as loss callbacks, still run.
+            waiting.shutdown();
+        }
+    }
+
+    private static final class Mailbox implements CallerExecutor {
+        private final LinkedBlockingQueue<Runnable> tasks = new LinkedBlockingQueue<>();
+
+        /** An empty task, which makes {@link #await} check its future again. */
+        private static void wake() {}
+
+        @Override
+        public boolean isCallingThread() {
+            return true;
+        }
+
+        @Override
+        public void execute(Runnable task) {
+            tasks.add(task);
+        }
+
+        @Override
+        public void await(CompletableFuture<?> done) throws InterruptedException {
+            for (Runnable task = tasks.poll(); task != null && !done.isDone(); task = tasks.poll()) {
+                task.run();
+            }
+            if (done.isDone()) {
+                return;
+            }
+            CompletableFuture<?> unused = done.whenComplete((value, error) -> tasks.add(Mailbox::wake));
+            while (!done.isDone()) {
+                tasks.take().run();
+            }
+        }
+    }
+
+    private static final class Virtual extends Workers implements Workers.CallerExecutor {
+        private final ApiAccess api;
+        private final VirtualTime time;
+
+        Virtual(VirtualTime time, ApiAccess api) {
+            this.api = api;
+            this.time = time;
+        }
+
+        @Override
+        Executor renewals() {
+            return this;
+        }
+
+        @Override
+        Executor undos() {
+            return this;
+        }
+
+        @Override
+        public Executor waiting() {
+            return this;
+        }
+
+        @Override
+        CallerExecutor here() {
+            return this;
+        }
+
+        @Override
+        public boolean isCallingThread() {
+            return false;
+        }
+
+        @Override
+        public void execute(Runnable task) {
+            time.schedule(Duration.ZERO, task);
+        }
+
+        @Override
+        public void await(CompletableFuture<?> done) throws InterruptedException {
+            if (Thread.interrupted()) {
+                throw new InterruptedException();
+            }
+            api.advanceUntil(time, done::isDone);
+        }
+
+        @Override
+        void close() {}
+    }
+}

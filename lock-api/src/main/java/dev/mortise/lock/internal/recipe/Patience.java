@@ -1,0 +1,93 @@
+package dev.mortise.lock.internal.recipe;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Backoff;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.engine.EngineContext;
+import java.util.OptionalLong;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
+
+/** The time for which one call of a recipe polls the store and retries its transient failures. Not thread-safe. */
+public final class Patience {
+    private static final long FIRST_DELAY = TimeUnit.MILLISECONDS.toNanos(5);
+    private static final long LONGEST_DELAY = TimeUnit.MILLISECONDS.toNanos(250);
+
+    /** Requests that may be repeated. */
+    public interface Requests<T> {
+        T send() throws InterruptedException;
+    }
+
+    private final EngineContext context;
+    private final long end;
+    private final boolean unlimited;
+    private final Backoff backoff = new Backoff(FIRST_DELAY, LONGEST_DELAY);
+    private boolean failed;
+
+    public Patience(EngineContext context, long nanos) {
+        this.context = context;
+        end = context.now() + nanos;
+        unlimited = nanos >= Nanos.FOREVER;
+    }
+
+    /** For a step whose failure would waste finished work. It outlasts a request that times out. */
+    static Patience ofCleanup(EngineContext context) {
+        return new Patience(context, 3 * context.callTimeout());
+    }
+
+    /** In nanoseconds; {@link Nanos#FOREVER} if there is no limit. */
+    public long left() {
+        return unlimited ? Nanos.FOREVER : Math.max(0, end - context.now());
+    }
+
+    public boolean isOver() {
+        return left() == 0;
+    }
+
+    /** Whether a request was retried. */
+    public boolean hasFailed() {
+        return failed;
+    }
+
+    /** Sleeps before the next poll, but not past the end. */
+    public void pause() throws InterruptedException {
+        context.pause(backoff, end);
+    }
+
+    /** Retries transient failures until the patience ends or, if it has no limit, for the outage limit. */
+    public <T> T retrying(Requests<T> requests) throws InterruptedException {
+        OptionalLong giveUp = unlimited ? OptionalLong.empty() : OptionalLong.of(end);
+        while (true) {
+            try {
+                return requests.send();
+            } catch (LockStoreException e) {
+                giveUp = OptionalLong.of(giveUp.orElse(context.now() + context.outageLimit()));
+                if (!e.isTransient()
+                        || context.outageLimit() == 0
+                        || Nanos.reached(context.now(), giveUp.getAsLong())) {
+                    throw e;
+                }
+                failed = true;
+                pause();
+            }
+        }
+    }
+
+    /** As {@link #retrying}, but continues through an interrupt and restores the flag afterwards. */
+    public <T> T retryingUninterruptibly(Supplier<T> requests) {
+        boolean interrupted = Thread.interrupted();
+        try {
+            while (true) {
+                try {
+                    return retrying(requests::get);
+                } catch (InterruptedException e) {
+                    interrupted = true;
+                }
+            }
+        } finally {
+            if (interrupted) {
+                Thread.currentThread().interrupt();
+            }
+        }
+    }
+}

@@ -1,0 +1,320 @@
+package dev.mortise.lock.internal.recipe;
+
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.Leases;
+import dev.mortise.lock.LockException;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.Owners;
+import dev.mortise.lock.internal.engine.Engine;
+import dev.mortise.lock.internal.engine.EngineContext;
+import dev.mortise.lock.internal.engine.LeaseOptions;
+import dev.mortise.lock.internal.engine.Ticket;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Holder;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.Stream;
+
+/**
+ * The protocol of reservations. Each name has a detached claim whose owner id carries the reservation's digest and
+ * deadline. A call that changes them first takes the reservation's <em>guard</em>, an ordinary lock, because an adopt
+ * also takes a claim that another call relies on. Only a call that ends the reservation releases a claim.
+ */
+public final class Reservations {
+    private static final Logger LOG = System.getLogger("dev.mortise.lock");
+    private static final String ALTERNATIVE = "keep a reservation row with a deadline and lock only to change it";
+
+    /** How a call that changes a reservation ended. */
+    public enum Status {
+        DONE,
+        IN_USE,
+        ENDED
+    }
+
+    public interface Condition<E extends Exception> {
+        boolean test(Leases leases) throws E;
+    }
+
+    public interface Work<E extends Exception> {
+        void run(Leases leases) throws E;
+    }
+
+    private final Engine engine;
+    private final EngineContext context;
+    private final Inspection inspection;
+    private final DetachedClaims claims;
+
+    public Reservations(Engine engine, Inspection inspection, DetachedClaims claims) {
+        this.engine = engine;
+        this.context = engine.context();
+        this.inspection = inspection;
+        this.claims = claims;
+    }
+
+    public void requireSupported() {
+        context.requireHandover("keep a reservation", ALTERNATIVE);
+    }
+
+    /** Returns whether the names are now reserved. */
+    public <E extends Exception> boolean reserve(
+            ReservationId id, Duration time, LeaseOptions options, Condition<E> opening)
+            throws E, InterruptedException {
+        requireSupported();
+        Duration length = claims.requireTime(time);
+        List<Lease> held = new ArrayList<>();
+        try {
+            for (String name : id.names()) {
+                Optional<Lease> lease = new ReportedCall(engine, name).acquire(() -> acquire(name, options));
+                if (lease.isEmpty()) {
+                    return false;
+                }
+                held.add(lease.get());
+            }
+            claims.requireHolders(held.get(0), ALTERNATIVE);
+            AtomicBoolean wanted = new AtomicBoolean();
+            Leases leases = derive(held, List.of());
+            engine.<E>run(leases, () -> wanted.set(opening.test(leases)));
+            if (wanted.get()) {
+                open(held, new Owners.Tag(Owners.State.RESERVED, id.digest(), now().plus(length)));
+            }
+            return wanted.get();
+        } finally {
+            context.api().leases(held).close();
+        }
+    }
+
+    /** A claim can outlast its deadline: after a crash during its use, or a restart of etcd. */
+    private Optional<Lease> acquire(String name, LeaseOptions options) throws InterruptedException {
+        Inspection.Tried tried = inspection.acquireOrFindHolder(name, options);
+        Optional<Owners.Tag> overdue = tried.claim()
+                .flatMap(claim -> Owners.tag(claim.owner()))
+                .filter(tag -> tag.isReservation() && isOver(tag.deadline()));
+        if (overdue.isPresent()
+                && use(overdue.get().digest(), List.of(name), options, 0, (leases, deadline) -> deadline)
+                        == Status.ENDED) {
+            return inspection.acquireOrFindHolder(name, options).lease();
+        }
+        return tried.lease();
+    }
+
+    private void open(List<Lease> held, Owners.Tag tag) {
+        List<Claim> sent = new ArrayList<>();
+        try {
+            for (Lease lease : held) {
+                Claim claim = claims.newClaim(lease.name(), tag);
+                sent.add(claim);
+                claims.replace(lease, claim);
+            }
+        } catch (RuntimeException e) {
+            sent.forEach(engine::undo);
+            throw e;
+        }
+    }
+
+    public Optional<Duration> remaining(ReservationId id, long patience) {
+        return new Patience(context, patience)
+                .retryingUninterruptibly(() -> deadline(read(id.digest(), id.names()))
+                        .flatMap(deadline -> {
+                            Duration left = Duration.between(now(), deadline);
+                            return left.compareTo(Duration.ZERO) > 0
+                                    ? Optional.of(left)
+                                    : inspection.claim(guardOf(id.digest())).map(user -> Duration.ZERO);
+                        }));
+    }
+
+    public Status extend(ReservationId id, Duration time, LeaseOptions options, long patience)
+            throws InterruptedException {
+        Duration length = claims.requireTime(time);
+        return use(id.digest(), id.names(), options, patience, (leases, deadline) -> {
+            Instant asked = now().plus(length);
+            return asked.isAfter(deadline) ? asked : deadline;
+        });
+    }
+
+    public <E extends Exception> Status complete(ReservationId id, LeaseOptions options, long patience, Work<E> body)
+            throws E, InterruptedException {
+        return this.<E>use(id.digest(), id.names(), options, patience, (leases, deadline) -> {
+            engine.<E>run(leases, () -> body.run(leases));
+            return Instant.EPOCH;
+        });
+    }
+
+    private interface Change<E extends Exception> {
+        /** Returns the reservation's next deadline. One in the past ends it. */
+        Instant apply(Leases leases, Instant deadline) throws E;
+    }
+
+    private <E extends Exception> Status use(
+            String digest, List<String> names, LeaseOptions options, long nanos, Change<E> change)
+            throws E, InterruptedException {
+        Patience patience = new Patience(context, nanos);
+        while (true) {
+            Optional<Lease> guard = patience.retrying(() -> inspection.acquireOrFindHolder(guardOf(digest), options))
+                    .lease();
+            if (guard.isPresent()) {
+                return engine.<Status, E>call(guard.get(), held -> useUnder(held, digest, names, options, change));
+            }
+            if (patience.isOver()) {
+                return Status.IN_USE;
+            }
+            patience.pause();
+        }
+    }
+
+    private static String guardOf(String digest) {
+        return "#reservation/" + digest;
+    }
+
+    private <E extends Exception> Status useUnder(
+            Lease guard, String digest, List<String> names, LeaseOptions options, Change<E> change) throws E {
+        List<Optional<Holder>> found = Patience.ofCleanup(context).retryingUninterruptibly(() -> read(digest, names));
+        Instant deadline = deadline(found).orElse(Instant.EPOCH);
+        boolean live = !isOver(deadline);
+        Owners.Tag inUse = new Owners.Tag(Owners.State.IN_USE, digest, deadline);
+        List<Lease> held = new ArrayList<>();
+        Instant next;
+        try {
+            for (int i = 0; i < names.size(); i++) {
+                adopt(guard, names.get(i), found.get(i), inUse, options).ifPresent(held::add);
+            }
+            // A missing name ends the whole set.
+            live &= held.size() == names.size();
+            next = live ? change.apply(derive(held, List.of(guard)), deadline) : Instant.EPOCH;
+        } catch (Throwable e) {
+            leave(held, digest, deadline).ifPresent(failure -> LOG.log(Level.DEBUG, "a claim stays in use", failure));
+            throw e;
+        }
+        if (live && isOver(next)) {
+            end(held, digest, names);
+            return Status.DONE;
+        }
+        Optional<LockException> failure = leave(held, digest, next);
+        if (failure.isPresent()) {
+            throw failure.get();
+        }
+        return live ? Status.DONE : Status.ENDED;
+    }
+
+    /**
+     * Releases the names, and throws unless one is known to be gone. Otherwise the next call would find the reservation
+     * whole, and be done too. A release that failed is retried in the background.
+     */
+    private void end(List<Lease> held, String digest, List<String> names) {
+        boolean confirmed = false;
+        for (int i = held.size() - 1; i >= 0; i--) {
+            try {
+                confirmed |= held.get(i).release();
+            } catch (LockStoreException e) {
+                LOG.log(Level.DEBUG, "a release is retried in the background", e);
+            }
+        }
+        if (!confirmed) {
+            Boolean unused = Patience.ofCleanup(context).retryingUninterruptibly(() -> {
+                if (deadline(read(digest, names)).isPresent()) {
+                    throw LockStoreException.transientFailure(
+                            context.store(), "the end of a reservation was not confirmed", "retry", true, null);
+                }
+                return true;
+            });
+        }
+    }
+
+    /** Each name's claim, if it belongs to this reservation. */
+    private List<Optional<Holder>> read(String digest, List<String> names) {
+        return names.stream()
+                .map(name -> inspection
+                        .claim(name)
+                        .filter(claim -> Owners.tag(claim.owner())
+                                .filter(tag ->
+                                        tag.isReservation() && tag.digest().equals(digest))
+                                .isPresent()))
+                .toList();
+    }
+
+    /** The earliest deadline, because an extension may have stopped halfway. Empty if a claim is missing. */
+    private static Optional<Instant> deadline(List<Optional<Holder>> found) {
+        return found.contains(Optional.empty())
+                ? Optional.empty()
+                : found.stream()
+                        .map(claim -> Owners.tag(claim.orElseThrow().owner())
+                                .orElseThrow()
+                                .deadline())
+                        .min(Comparator.naturalOrder());
+    }
+
+    /**
+     * Adopts with a lease that reaches the deadline, so that the reservation survives a crash. A call that has lost the
+     * guard may still replace a claim, so a refusal is followed by another read.
+     */
+    private Optional<Lease> adopt(
+            Lease guard, String name, Optional<Holder> found, Owners.Tag tag, LeaseOptions given) {
+        Duration length = claims.until(tag.deadline());
+        LeaseOptions options =
+                new LeaseOptions(length.compareTo(given.lease()) > 0 ? length : given.lease(), Nanos.FOREVER);
+        Patience limit = Patience.ofCleanup(context);
+        while (found.isPresent()) {
+            // The claim was read under the guard, so no other call relies on it.
+            guard.ensureHeld();
+            Holder claim = found.get();
+            Ticket ticket =
+                    new Ticket(name, claim.owner(), claim.token(), claim.lease().orElse(length));
+            Optional<Lease> lease = limit.retryingUninterruptibly(
+                    () -> engine.adopt(ticket, options, Owners.tagged(context.newOwner(), tag)));
+            if (lease.isPresent()) {
+                return lease;
+            }
+            found = limit.retryingUninterruptibly(() -> read(tag.digest(), List.of(name)))
+                    .get(0);
+            if (found.isPresent() && limit.isOver()) {
+                throw LockStoreException.transientFailure(
+                        context.store(), "adopt of '" + Claim.printable(name) + "' timed out", "retry", true, null);
+            }
+        }
+        return Optional.empty();
+    }
+
+    /** Leases for a user's body, which are also lost with the guard. Closing them releases nothing. */
+    private Leases derive(List<Lease> held, List<Lease> guard) {
+        return context.api()
+                .leases(held.stream()
+                        .map(lease -> engine.derive(
+                                lease,
+                                Stream.concat(Stream.of(lease), guard.stream()).toList(),
+                                () -> true))
+                        .toList());
+    }
+
+    /** Detaches the names until the deadline, or releases them if it has passed. Returns a failure to detach. */
+    private Optional<LockException> leave(List<Lease> held, String digest, Instant deadline) {
+        if (isOver(deadline)) {
+            context.api().leases(held).close();
+            return Optional.empty();
+        }
+        Optional<LockException> failure = Optional.empty();
+        for (Lease lease : held) {
+            try {
+                claims.replace(
+                        lease, claims.newClaim(lease.name(), new Owners.Tag(Owners.State.RESERVED, digest, deadline)));
+            } catch (LockException e) {
+                failure = Optional.of(e);
+            }
+        }
+        return failure;
+    }
+
+    private Instant now() {
+        return context.time().wallClock();
+    }
+
+    private boolean isOver(Instant deadline) {
+        return !now().isBefore(deadline);
+    }
+}

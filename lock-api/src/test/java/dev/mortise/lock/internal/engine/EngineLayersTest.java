@@ -1,0 +1,125 @@
+package dev.mortise.lock.internal.engine;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.mortise.lock.Lease;
+import java.io.IOException;
+import java.io.PrintWriter;
+import java.io.StringWriter;
+import java.lang.reflect.Modifier;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.regex.Pattern;
+import java.util.spi.ToolProvider;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+
+/** Checks the layers that {@code docs/architecture.md} describes. */
+class EngineLayersTest {
+    /** Bottom first. Every other class of the module is below these. */
+    private static final List<List<String>> LAYERS = List.of(
+            List.of("Hold"),
+            List.of("EngineContext"),
+            List.of("Undos", "Patience", "Marks", "LeaseLog", "Throttle"),
+            List.of("HoldTable", "Waiter", "Revocation"),
+            List.of("Outages"),
+            List.of("Waiters", "Adoption", "Detachment"),
+            List.of("Shutdown"),
+            List.of("Engine"),
+            List.of("Inspection", "ReportedCall", "DetachedClaims", "ThreadLock", "TermThread", "ReadPermits"),
+            List.of("Job", "Once", "Gate"),
+            List.of("PermitLocks", "Reservations"),
+            List.of("Reservation"),
+            List.of("LockSet"),
+            List.of("Permits", "SharedLock"),
+            List.of("Recipes", "Election"),
+            List.of("DistributedLock"),
+            List.of("LockClient"),
+            List.of("LockStores"));
+
+    private static final Path CLASSES = Path.of("target", "classes");
+    private static final Pattern TYPE = Pattern.compile("dev[./]mortise[./](?:[a-z]+[./])+[A-Z][\\w$]*");
+
+    /** Lines of javap that may name a class only because it encloses another. jdeps counts those as uses. */
+    private static final Pattern NESTING = Pattern.compile("= (Class|Utf8) | of class |^NestHost:");
+
+    private record Use(Class<?> user, Class<?> used) {}
+
+    private static final Set<Use> USES = new HashSet<>();
+
+    @BeforeAll
+    static void readClasses() throws IOException {
+        try (Stream<Path> files = Files.walk(CLASSES.resolve("dev"))) {
+            files.filter(file -> file.getFileName().toString().matches("[A-Z].*\\.class"))
+                    .forEach(EngineLayersTest::readUses);
+        }
+    }
+
+    private static void readUses(Path file) {
+        StringWriter output = new StringWriter();
+        PrintWriter out = new PrintWriter(output);
+        assertThat(ToolProvider.findFirst("javap").orElseThrow().run(out, out, "-v", "-p", file.toString()))
+                .isZero();
+        Class<?> user = unit(CLASSES.relativize(file).toString().replace(".class", ""));
+        output.toString()
+                .lines()
+                .filter(NESTING.asPredicate().negate())
+                .flatMap(line -> TYPE.matcher(line).results())
+                .map(name -> unit(name.group()))
+                .filter(used -> used != user)
+                .forEach(used -> USES.add(new Use(user, used)));
+    }
+
+    /** A nested class counts as its top-level class, unless it is a callback that users implement. */
+    private static Class<?> unit(String name) {
+        try {
+            Class<?> type = Class.forName(name.replaceAll("[/\\\\]", "."), false, Lease.class.getClassLoader());
+            return isApi(type) && type.isInterface() && Modifier.isPublic(type.getModifiers())
+                    ? type
+                    : type.getNestHost();
+        } catch (ClassNotFoundException e) {
+            throw new AssertionError(e);
+        }
+    }
+
+    private static boolean isApi(Class<?> type) {
+        return type.getPackage().equals(Lease.class.getPackage());
+    }
+
+    private static int layer(Class<?> type) {
+        return IntStream.range(0, LAYERS.size())
+                .filter(i -> LAYERS.get(i).contains(type.getSimpleName()))
+                .findFirst()
+                .orElse(-1);
+    }
+
+    private static Stream<Class<?>> layered() {
+        return USES.stream().<Class<?>>map(Use::user).distinct().filter(type -> layer(type) >= 0);
+    }
+
+    @Test
+    void eachListedNameIsOneClass() {
+        assertThat(layered().map(Class::getSimpleName))
+                .containsExactlyInAnyOrderElementsOf(
+                        LAYERS.stream().flatMap(List::stream).toList());
+    }
+
+    @Test
+    void eachLayerUsesOnlyLowerLayers() {
+        assertThat(USES)
+                .filteredOn(use -> layer(use.used()) >= 0 && layer(use.user()) <= layer(use.used()))
+                .isEmpty();
+    }
+
+    @Test
+    void stateIsPrivate() {
+        assertThat(Stream.concat(layered(), Stream.of(Lease.class, LossSignal.class))
+                        .flatMap(type -> Stream.of(type.getDeclaredFields())))
+                .allMatch(field -> Modifier.isPrivate(field.getModifiers()) || Modifier.isStatic(field.getModifiers()));
+    }
+}
