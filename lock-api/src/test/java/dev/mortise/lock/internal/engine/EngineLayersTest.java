@@ -4,8 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.Lease;
 import java.io.IOException;
+import java.io.InputStream;
 import java.io.PrintWriter;
 import java.io.StringWriter;
+import java.lang.module.ModuleDescriptor;
 import java.lang.reflect.Modifier;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -41,6 +43,10 @@ class EngineLayersTest {
             List.of("DistributedLock"),
             List.of("LockClient"),
             List.of("LockStores"));
+
+    /** Bottom first. The API's values and callbacks are below these, and its layered classes are above. */
+    private static final List<String> PACKAGES =
+            List.of("dev.mortise.lock.internal.engine", "dev.mortise.lock.internal.recipe");
 
     private static final Path CLASSES = Path.of("target", "classes");
     private static final Pattern TYPE = Pattern.compile("dev[./]mortise[./](?:[a-z]+[./])+[A-Z][\\w$]*");
@@ -114,6 +120,27 @@ class EngineLayersTest {
         assertThat(USES)
                 .filteredOn(use -> layer(use.used()) >= 0 && layer(use.user()) <= layer(use.used()))
                 .isEmpty();
+    }
+
+    private static int packageLevel(Class<?> type) {
+        return isApi(type) && layer(type) >= 0 ? PACKAGES.size() : PACKAGES.indexOf(type.getPackageName());
+    }
+
+    @Test
+    void noPackageUsesAHigherOne() {
+        assertThat(USES)
+                .filteredOn(use -> !isApi(use.user()) && packageLevel(use.user()) < packageLevel(use.used()))
+                .isEmpty();
+    }
+
+    @Test
+    void neitherPackageIsExported() throws IOException {
+        try (InputStream in = Files.newInputStream(CLASSES.resolve("module-info.class"))) {
+            ModuleDescriptor module = ModuleDescriptor.read(in);
+            assertThat(module.exports())
+                    .extracting(ModuleDescriptor.Exports::source)
+                    .doesNotContainAnyElementsOf(PACKAGES);
+        }
     }
 
     @Test
