@@ -7,14 +7,13 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import redis.clients.jedis.HostAndPort;
 
-/** A reply to {@code CLUSTER SLOTS}, for the cases in which the map of Jedis is not available. Immutable. */
+/** A reply to {@code CLUSTER SLOTS}. Immutable. */
 public final class SlotMap {
     public static final int SLOTS = 16384;
 
     private final @Nullable HostAndPort[] bySlot = new HostAndPort[SLOTS];
     private final Set<HostAndPort> masters = new HashSet<>();
     private final Set<HostAndPort> members = new HashSet<>();
-    private boolean announced = true;
 
     /** A node that announces no address is at the host of {@code source}, the server that replied. */
     SlotMap(HostAndPort source, List<?> ranges) {
@@ -23,7 +22,6 @@ public final class SlotMap {
             for (int i = 2; i < range.size(); i++) {
                 List<?> node = (List<?>) range.get(i);
                 String host = node.get(0) == null ? "" : Replies.text(node.get(0));
-                announced &= !host.isEmpty();
                 var address = new HostAndPort(host.isEmpty() ? source.getHost() : host, number(node, 1));
                 members.add(address);
                 if (i == 2) {
@@ -50,10 +48,5 @@ public final class SlotMap {
     /** Returns all masters and replicas. */
     Set<HostAndPort> members() {
         return Set.copyOf(members);
-    }
-
-    /** Jedis rejects a map with unassigned slots or without addresses. */
-    boolean suitsJedis() {
-        return announced && !Arrays.asList(bySlot).contains(null);
     }
 }
