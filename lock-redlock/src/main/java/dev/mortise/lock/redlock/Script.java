@@ -1,12 +1,6 @@
 package dev.mortise.lock.redlock;
 
-import java.io.IOException;
-import java.io.InputStream;
-import java.io.UncheckedIOException;
-import java.nio.charset.StandardCharsets;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
-import java.util.HexFormat;
+import dev.mortise.lock.internal.LuaScripts;
 
 /** The Lua scripts that the servers run. Each is a resource whose header documents its arguments and results. */
 enum Script {
@@ -30,9 +24,9 @@ enum Script {
     private final String sha;
 
     Script() {
-        String body = read(name().toLowerCase(java.util.Locale.ROOT));
+        String body = LuaScripts.read(Script.class, name().toLowerCase(java.util.Locale.ROOT));
         text = Head.CALL + (standsAlone() ? "" : Head.TEXT) + body;
-        sha = sha(text);
+        sha = LuaScripts.digest(text);
     }
 
     /**
@@ -40,8 +34,8 @@ enum Script {
      * fields.
      */
     private static final class Head {
-        static final String CALL = read("call");
-        static final String TEXT = read("common");
+        static final String CALL = LuaScripts.read(Script.class, "call");
+        static final String TEXT = LuaScripts.read(Script.class, "common");
     }
 
     /** Whether the script omits {@code common.lua}, because it needs no run id. */
@@ -55,25 +49,5 @@ enum Script {
 
     String sha() {
         return sha;
-    }
-
-    private static String read(String name) {
-        try (InputStream in = Script.class.getResourceAsStream(name + ".lua")) {
-            if (in == null) {
-                throw new IllegalStateException("the module is incomplete: " + name + ".lua is missing");
-            }
-            return new String(in.readAllBytes(), StandardCharsets.UTF_8);
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
-    }
-
-    private static String sha(String text) {
-        try {
-            return HexFormat.of()
-                    .formatHex(MessageDigest.getInstance("SHA-1").digest(text.getBytes(StandardCharsets.UTF_8)));
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException(e); // Every JDK has SHA-1.
-        }
     }
 }

@@ -1,15 +1,8 @@
 package dev.mortise.lock.redis.internal.connection;
 
-import java.io.IOException;
-import java.io.InputStream;
-import java.io.UncheckedIOException;
-import java.nio.charset.StandardCharsets;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
-import java.util.HexFormat;
+import dev.mortise.lock.internal.LuaScripts;
 import java.util.List;
 import java.util.Locale;
-import java.util.Objects;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import redis.clients.jedis.CommandArguments;
@@ -34,16 +27,8 @@ public enum Script {
     private final String digest;
 
     Script() {
-        String file = name().toLowerCase(Locale.ROOT) + ".lua";
-        try (InputStream in = Script.class.getResourceAsStream("/dev/mortise/lock/redis/" + file)) {
-            byte[] bytes = Objects.requireNonNull(in, file).readAllBytes();
-            text = new String(bytes, StandardCharsets.UTF_8);
-            digest = HexFormat.of().formatHex(MessageDigest.getInstance("SHA-1").digest(bytes));
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException(e);
-        }
+        text = LuaScripts.read(Script.class, "/dev/mortise/lock/redis/" + name().toLowerCase(Locale.ROOT));
+        digest = LuaScripts.digest(text);
     }
 
     /**
