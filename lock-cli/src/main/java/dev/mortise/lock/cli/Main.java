@@ -2,15 +2,13 @@ package dev.mortise.lock.cli;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Inputs;
+import dev.mortise.lock.internal.Versions;
 import dev.mortise.lock.jdbc.JdbcLocks;
 import dev.mortise.lock.redlock.RedlockLocks;
 import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.Providers;
-import java.io.IOException;
-import java.io.InputStream;
 import java.time.Duration;
 import java.util.List;
-import java.util.Properties;
 import org.jspecify.annotations.Nullable;
 import picocli.AutoComplete;
 import picocli.CommandLine;
@@ -164,14 +162,7 @@ final class Main {
 
     /** Returns the version that Maven wrote into the jar. */
     private static String version() {
-        Properties properties = new Properties();
-        try (InputStream in = Main.class.getResourceAsStream("/META-INF/maven/dev.mortise/lock-cli/pom.properties")) {
-            if (in != null) {
-                properties.load(in);
-            }
-        } catch (IOException e) {
-            // The default below applies.
-        }
-        return properties.getProperty("version", "(not from a jar)");
+        return Versions.read(Main.class, "/META-INF/maven/dev.mortise/lock-cli/pom.properties")
+                .orElse("(not from a jar)");
     }
 }

@@ -2,6 +2,7 @@ package dev.mortise.lock.redis;
 
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.Versions;
 import dev.mortise.lock.redis.internal.connection.Connections;
 import dev.mortise.lock.redis.internal.connection.Failures;
 import dev.mortise.lock.redis.internal.connection.TimedConnection;
@@ -176,17 +177,9 @@ final class Probe {
      */
     private static void requireVersion(String server, Map<String, String> facts) throws StoreFailure {
         String version = facts.getOrDefault("redis_version", "");
-        String[] parts = version.split("\\.", -1);
-        try {
-            if (parts.length >= 2 && Integer.parseInt(parts[0]) * 1000 + Integer.parseInt(parts[1]) < 6002) {
-                throw new StoreFailure(
-                        server + " has unsupported version " + version,
-                        "use Redis 6.2 or later, or Valkey",
-                        false,
-                        null);
-            }
-        } catch (NumberFormatException e) {
-            LOG.log(Level.DEBUG, "version " + version, e);
+        if (Versions.isBefore(version, 6, 2)) {
+            throw new StoreFailure(
+                    server + " has unsupported version " + version, "use Redis 6.2 or later, or Valkey", false, null);
         }
     }
 

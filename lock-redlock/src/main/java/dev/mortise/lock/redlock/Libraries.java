@@ -1,9 +1,7 @@
 package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.LockStoreException;
-import java.io.IOException;
-import java.io.InputStream;
-import java.util.Properties;
+import dev.mortise.lock.internal.Versions;
 import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
@@ -16,7 +14,8 @@ final class Libraries {
 
     /** Runs code that connects. A shaded Redisson may not state its version, and is then judged by whether it links. */
     static <T> T using(Supplier<T> connect) {
-        String version = redissonVersion();
+        String version = Versions.read(Libraries.class, "/META-INF/maven/org.redisson/redisson/pom.properties")
+                .orElse(null);
         if (version != null && !SUPPORTED_REDISSON.matcher(version).matches()) {
             throw unsupported("Redisson " + version + " is not supported", null);
         }
@@ -34,19 +33,5 @@ final class Libraries {
                 "use Redisson 3.52 or 4, and one version of Netty 4.1 or 4.2 for all its modules",
                 false,
                 cause);
-    }
-
-    private static @Nullable String redissonVersion() {
-        try (InputStream in = Libraries.class
-                .getClassLoader()
-                .getResourceAsStream("META-INF/maven/org.redisson/redisson/pom.properties")) {
-            Properties properties = new Properties();
-            if (in != null) {
-                properties.load(in);
-            }
-            return properties.getProperty("version");
-        } catch (IOException e) {
-            return null;
-        }
     }
 }

@@ -1,17 +1,15 @@
 package dev.mortise.lock.redlock;
 
+import dev.mortise.lock.internal.Versions;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
-import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /** Decides from a server's {@code INFO} whether it may vote. Thread-safe. */
 final class Requirements {
-    private static final Pattern TOO_OLD = Pattern.compile("([0-5]|6\\.[01])(\\..*)?");
-
     private final Set<String> versions = ConcurrentHashMap.newKeySet();
     private final Set<String> warnings = ConcurrentHashMap.newKeySet();
     private final boolean acceptEviction;
@@ -52,7 +50,7 @@ final class Requirements {
             return "it is a replica, not a master; list masters only";
         }
         String version = info.getOrDefault("redis_version", "0");
-        if (TOO_OLD.matcher(version).matches()) {
+        if (Versions.isBefore(version, 6, 2)) {
             return "it has version " + version + "; use Redis 6.2 or later";
         }
         if ("1".equals(info.get("cluster_enabled"))) {

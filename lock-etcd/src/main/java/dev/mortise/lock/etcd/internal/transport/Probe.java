@@ -3,6 +3,7 @@ package dev.mortise.lock.etcd.internal.transport;
 import dev.mortise.lock.etcd.internal.transport.Connections.Server;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.Versions;
 import io.etcd.jetcd.api.MaintenanceGrpc;
 import io.etcd.jetcd.api.StatusRequest;
 import io.etcd.jetcd.api.StatusResponse;
@@ -114,7 +115,7 @@ final class Probe {
         for (Map.Entry<Server, StatusResponse> each : statuses.entrySet()) {
             String server = each.getKey().shown();
             String version = each.getValue().getVersion();
-            if (version.matches("([0-2]|3\\.[0-3])\\..*")) {
+            if (Versions.isBefore(version, 3, 4)) {
                 throw new StoreFailure(
                         server + " has unsupported version " + version, "use etcd 3.4 or later", false, null);
             }

@@ -1,12 +1,7 @@
 package dev.mortise.lock.redis.internal.connection;
 
 import dev.mortise.lock.LockStoreException;
-import java.io.IOException;
-import java.io.InputStream;
-import java.io.UncheckedIOException;
-import java.util.List;
-import java.util.Properties;
-import org.jspecify.annotations.Nullable;
+import dev.mortise.lock.internal.Versions;
 
 /** Refuses a Jedis that this module does not support. It must not refer to Jedis classes, which may be missing. */
 public final class JedisVersion {
@@ -14,7 +9,9 @@ public final class JedisVersion {
 
     /** Throws if the version of Jedis is unsupported. Accepts a repackaged Jedis that does not state its version. */
     public static void require(String store) {
-        String version = version();
+        String version = Versions.read(JedisVersion.class, "/redis/clients/jedis/pom.properties")
+                .or(() -> Versions.read(JedisVersion.class, "/META-INF/maven/redis.clients/jedis/pom.properties"))
+                .orElse(null);
         if (version != null && !version.matches("[678]\\..*")) {
             throw LockStoreException.permanentFailure(
                     store,
@@ -23,21 +20,5 @@ public final class JedisVersion {
                     false,
                     null);
         }
-    }
-
-    private static @Nullable String version() {
-        for (String file :
-                List.of("/redis/clients/jedis/pom.properties", "/META-INF/maven/redis.clients/jedis/pom.properties")) {
-            try (InputStream in = JedisVersion.class.getResourceAsStream(file)) {
-                if (in != null) {
-                    Properties properties = new Properties();
-                    properties.load(in);
-                    return properties.getProperty("version");
-                }
-            } catch (IOException e) {
-                throw new UncheckedIOException(e);
-            }
-        }
-        return null;
     }
 }
