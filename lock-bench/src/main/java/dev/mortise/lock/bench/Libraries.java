@@ -4,6 +4,7 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.bench.Session.LockHandle;
+import dev.mortise.lock.internal.Retries;
 import io.lettuce.core.resource.ClientResources;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
@@ -54,15 +55,8 @@ final class Libraries {
 
     /** Retries, because the first response can exceed the call timeout while all peers' processes start at once. */
     private static LockClient connect(String uri, Map<String, String> options) {
-        for (int tries = 1; ; tries++) {
-            try {
-                return LockClient.connect(uri, options);
-            } catch (LockStoreException e) {
-                if (tries == 5) {
-                    throw e;
-                }
-            }
-        }
+        return Retries.on(LockStoreException.class, (e, attempts) -> attempts < 5)
+                .call(() -> LockClient.connect(uri, options));
     }
 
     static Session mortiseRedlock(Target target) {

@@ -2,6 +2,7 @@ package dev.mortise.lock.cli;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.ClientOptions;
+import dev.mortise.lock.internal.Retries;
 import java.time.Duration;
 import java.util.function.Supplier;
 
@@ -22,15 +23,8 @@ final class ReadRetries {
 
     <T> T read(Supplier<T> attempt) {
         long end = System.nanoTime() + window.toNanos();
-        while (true) {
-            try {
-                return attempt.get();
-            } catch (LockStoreException e) {
-                if (!e.isTransient() || !pauseBefore(end)) {
-                    throw e;
-                }
-            }
-        }
+        return Retries.on(LockStoreException.class, (e, attempts) -> e.isTransient() && pauseBefore(end))
+                .call(attempt::get);
     }
 
     /** Returns whether another attempt may start. */

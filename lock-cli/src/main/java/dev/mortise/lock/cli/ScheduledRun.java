@@ -6,6 +6,7 @@ import dev.mortise.lock.LockBody;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Outcome;
+import dev.mortise.lock.internal.Retries;
 import java.time.Duration;
 import java.time.Instant;
 import org.jspecify.annotations.Nullable;
@@ -64,17 +65,11 @@ record ScheduledRun(
     }
 
     private LockClient connect(Connector connect, long start) throws Failure, InterruptedException {
-        while (true) {
-            try {
-                return connect.get();
-            } catch (LockStoreException e) {
-                Duration waited = Duration.ofNanos(System.nanoTime() - start);
-                if (!e.isTransient() || (waited.compareTo(patience) >= 0 && waited.compareTo(SHORT_OUTAGE) >= 0)) {
-                    throw e;
-                }
-                Thread.sleep(250);
-            }
-        }
+        return Retries.on(LockStoreException.class, (e, attempts) -> {
+                    Duration waited = Duration.ofNanos(System.nanoTime() - start);
+                    return e.isTransient() && (waited.compareTo(patience) < 0 || waited.compareTo(SHORT_OUTAGE) < 0);
+                })
+                .callInterruptibly(Duration.ofMillis(250), connect::get);
     }
 
     private Outcome call(Job job, Duration left, LockBody<Exception> body) throws Exception {

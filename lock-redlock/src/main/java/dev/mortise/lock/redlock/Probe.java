@@ -2,6 +2,7 @@ package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Retries;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Failures;
 import java.time.Duration;
@@ -40,16 +41,13 @@ final class Probe {
      */
     void run(String tried, boolean waitForAll) {
         try {
-            for (int tries = 1; ; tries++) {
-                try {
-                    evaluate(probeAll(waitForAll));
-                    return;
-                } catch (StoreFailure e) {
-                    if (tries == TRIES || !e.isTransient()) {
-                        throw e.toException(store, tried);
-                    }
-                }
-            }
+            Retries.on(StoreFailure.class, (e, attempts) -> attempts < TRIES && e.isTransient())
+                    .callInterruptibly(Duration.ZERO, () -> {
+                        evaluate(probeAll(waitForAll));
+                        return true;
+                    });
+        } catch (StoreFailure e) {
+            throw e.toException(store, tried);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new LockStoreException(store, tried + ": interrupted", "try again", false, null);

@@ -2,8 +2,8 @@ package dev.mortise.lock.internal.engine;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.Retries;
 import java.time.Duration;
-import java.util.OptionalLong;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 
@@ -12,28 +12,33 @@ public final class ConnectRetries {
     /** Counts from the first failure, because loading can take longer. It allows one retry at the default timeout. */
     private static final Duration WINDOW = Duration.ofSeconds(2);
 
-    private ConnectRetries() {}
+    private final LongSupplier ticker;
+    private final long shortestTimeout;
+    private long attemptStart;
+    private long firstFailure;
+
+    private ConnectRetries(Duration callTimeout, LongSupplier ticker) {
+        this.ticker = ticker;
+        // A backend may give a single request as little as a quarter of the call timeout.
+        shortestTimeout = Nanos.of(callTimeout) / 4;
+        attemptStart = ticker.getAsLong();
+    }
 
     /** Retries transient failures that took long enough to be timeouts, unless the thread is interrupted. */
     public static <T> T connect(Supplier<T> attempt, Duration callTimeout, LongSupplier ticker) {
-        // A backend may give a single request as little as a quarter of the call timeout.
-        long shortestTimeout = Nanos.of(callTimeout) / 4;
-        OptionalLong firstFailure = OptionalLong.empty();
-        while (true) {
-            long start = ticker.getAsLong();
-            try {
-                return attempt.get();
-            } catch (LockStoreException e) {
-                long now = ticker.getAsLong();
-                long since = firstFailure.orElse(now);
-                boolean timedOut = e.isTransient() && now - start >= shortestTimeout;
-                if (!timedOut
-                        || now - since >= Nanos.of(WINDOW)
-                        || Thread.currentThread().isInterrupted()) {
-                    throw e;
-                }
-                firstFailure = OptionalLong.of(since);
-            }
+        return Retries.on(LockStoreException.class, new ConnectRetries(callTimeout, ticker)::retries)
+                .call(attempt::get);
+    }
+
+    private boolean retries(LockStoreException failure, int attempts) {
+        long now = ticker.getAsLong();
+        if (attempts == 1) {
+            firstFailure = now;
         }
+        boolean timedOut = failure.isTransient() && now - attemptStart >= shortestTimeout;
+        attemptStart = now;
+        return timedOut
+                && now - firstFailure < Nanos.of(WINDOW)
+                && !Thread.currentThread().isInterrupted();
     }
 }

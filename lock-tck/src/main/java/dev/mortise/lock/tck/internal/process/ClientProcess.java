@@ -5,6 +5,7 @@ import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockEvent;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Retries;
 import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.internal.UriText;
 import dev.mortise.lock.tck.ProtectedResource;
@@ -193,16 +194,16 @@ public class ClientProcess {
     /** Connects with retries: on a busy machine or during a fault, the store may miss the short call timeout. */
     private LockClient connect(String uri, Map<String, String> options) throws InterruptedException {
         long until = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(Long.parseLong(arguments[5]));
-        while (true) {
-            try {
-                return LockClient.builder(uri, options).listener(this::onEvent).build();
-            } catch (LockStoreException e) {
-                if (System.nanoTime() > until) {
-                    respond(unavailable(e));
-                    throw e;
-                }
-                TimeUnit.MILLISECONDS.sleep(50);
-            }
+        try {
+            return Retries.on(LockStoreException.class, (e, attempts) -> System.nanoTime() - until <= 0)
+                    .callInterruptibly(
+                            Duration.ofMillis(50),
+                            () -> LockClient.builder(uri, options)
+                                    .listener(this::onEvent)
+                                    .build());
+        } catch (LockStoreException e) {
+            respond(unavailable(e));
+            throw e;
         }
     }
 

@@ -1,6 +1,7 @@
 package dev.mortise.lock.tck.internal.process;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Retries;
 import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.tck.ProtectedResource;
 import dev.mortise.lock.tck.Store;
@@ -184,15 +185,8 @@ public final class Processes implements AutoCloseable {
     ProcessClient start(List<String> launcher, List<String> jvmOptions) throws IOException {
         List<String> options = new ArrayList<>(jvmOptions);
         options.addAll(ClassArchive.INSTANCE.clientOptions());
-        for (int tries = 1; ; tries++) {
-            try {
-                return startOnce(launcher, options);
-            } catch (LockStoreException e) {
-                if (tries == 3) {
-                    throw e;
-                }
-            }
-        }
+        return Retries.on(LockStoreException.class, (e, attempts) -> attempts < 3)
+                .call(() -> startOnce(launcher, options));
     }
 
     private ProcessClient startOnce(List<String> launcher, List<String> options) throws IOException {

@@ -1,5 +1,6 @@
 package dev.mortise.lock.tck.internal.rules;
 
+import dev.mortise.lock.internal.Retries;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -85,16 +86,8 @@ final class FaultClients {
     /** Connects to a healthy store, with retries because a busy machine can cause timeouts. */
     Recorder.Client connectWithRetries(int number) throws InterruptedException {
         long until = System.nanoTime() + delays.longest().toNanos();
-        while (true) {
-            try {
-                return connect(number);
-            } catch (RuntimeException e) {
-                if (System.nanoTime() - until > 0) {
-                    throw e;
-                }
-                TimeUnit.MILLISECONDS.sleep(50);
-            }
-        }
+        return Retries.on(RuntimeException.class, (e, attempts) -> System.nanoTime() - until <= 0)
+                .callInterruptibly(Duration.ofMillis(50), () -> connect(number));
     }
 
     Recorder.@Nullable Client connectAfterFault() throws InterruptedException {
