@@ -6,6 +6,7 @@ import io.grpc.ManagedChannel;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.lang.reflect.Field;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
  * Makes a jetcd client open new connections. jetcd has no API for that, and by default notices a silently dropped
@@ -14,20 +15,30 @@ import java.lang.reflect.Field;
 final class JetcdChannel {
     private static final Logger LOG = System.getLogger(JetcdChannel.class.getName());
 
-    private JetcdChannel() {}
+    private final Client client;
+    private final AtomicBoolean warned = new AtomicBoolean();
+
+    JetcdChannel(Client client) {
+        this.client = client;
+    }
 
     /**
-     * The application's calls and watches continue on the old connections. Does nothing if the client is a wrapper, or
-     * a version with other fields.
+     * The application's calls and watches continue on the old connections. If the client is a wrapper, or a version
+     * with other fields, this only warns, once.
      */
-    static void reconnect(Client client) {
+    void reconnect() {
         try {
-            if (field(field(client, "connectionManager"), "managedChannel") instanceof ManagedChannel channel
-                    && channel.getState(false) != ConnectivityState.CONNECTING) {
+            // Null until the first request.
+            ManagedChannel channel = (ManagedChannel) field(field(client, "connectionManager"), "managedChannel");
+            if (channel != null && channel.getState(false) != ConnectivityState.CONNECTING) {
                 channel.enterIdle();
             }
         } catch (ReflectiveOperationException | RuntimeException e) {
-            LOG.log(Level.DEBUG, "cannot reconnect this jetcd client; its own keep-alive settings apply", e);
+            LOG.log(
+                    warned.getAndSet(true) ? Level.DEBUG : Level.WARNING,
+                    "cannot reconnect this jetcd client, which is a wrapper or an unknown version, so a silent"
+                            + " connection can cost leases; shorten its keep-alive settings, or connect by URI",
+                    e);
         }
     }
 

@@ -40,12 +40,14 @@ public final class JetcdTransport implements Transport {
     private final Map<KeyWatch, Watch.Watcher> watchers = new ConcurrentHashMap<>();
     private volatile boolean closed;
     private final Client client;
+    private final JetcdChannel channel;
     private final String prefix;
     private final long resendAfter;
 
     public JetcdTransport(Client client, String prefix, long resendAfter) {
         this.resendAfter = resendAfter;
         this.client = client;
+        channel = new JetcdChannel(client);
         this.prefix = prefix;
     }
 
@@ -72,7 +74,7 @@ public final class JetcdTransport implements Transport {
     @Override
     public void failOver(int seen, boolean silent) {
         if (silent && connection.compareAndSet(seen, seen + 1)) {
-            JetcdChannel.reconnect(client);
+            channel.reconnect();
         }
     }
 

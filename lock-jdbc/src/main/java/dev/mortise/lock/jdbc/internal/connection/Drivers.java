@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc.internal.connection;
 
+import java.lang.reflect.Method;
 import java.sql.Connection;
 import java.sql.DatabaseMetaData;
 import java.sql.Driver;
@@ -113,6 +114,16 @@ public final class Drivers {
             return target == null ? null : load(type).getMethod(method, types).invoke(target, primitives);
         } catch (ReflectiveOperationException | IllegalArgumentException e) {
             return null;
+        }
+    }
+
+    /** Whether the type exists, and has this public method without parameters. */
+    public static boolean has(String type, String method) {
+        try {
+            Method unused = load(type).getMethod(method);
+            return true;
+        } catch (ReflectiveOperationException e) {
+            return false;
         }
     }
 

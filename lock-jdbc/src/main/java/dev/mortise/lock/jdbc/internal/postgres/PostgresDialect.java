@@ -23,6 +23,7 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.Locale;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.regex.Pattern;
 
 /** The dialect for PostgreSQL, which uses the server's clock. */
@@ -55,6 +56,7 @@ public class PostgresDialect extends ServerDialect implements BatchDialect {
 
     private final String table;
     private final PostgresStatements statements;
+    private final AtomicBoolean warnedOfCancel = new AtomicBoolean();
 
     /** Whether sessions default to another isolation than READ COMMITTED. */
     private volatile boolean isolate;
@@ -101,7 +103,7 @@ public class PostgresDialect extends ServerDialect implements BatchDialect {
 
     @Override
     public ServerSession session(Connection connection) {
-        return new PostgresSession(connection, source, errors(), isolate);
+        return new PostgresSession(connection, source, errors(), isolate, warnedOfCancel);
     }
 
     @Override

@@ -5,6 +5,7 @@ import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
 import dev.mortise.lock.jdbc.internal.connection.Drivers;
 import dev.mortise.lock.jdbc.internal.connection.ServerSession;
 import dev.mortise.lock.jdbc.internal.connection.SqlErrors;
+import java.lang.System.Logger.Level;
 import java.sql.Connection;
 import java.sql.ResultSet;
 import java.sql.SQLException;
@@ -35,6 +36,10 @@ final class PostgresSession extends ServerSession {
      */
     private static final long CANCEL_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
+    private static final String EXECUTOR = "org.postgresql.core.QueryExecutor";
+    private static final String CANCEL = "sendQueryCancel";
+    private static final boolean DRIVER_CANCELS = Drivers.has(EXECUTOR, CANCEL);
+
     private static final ScheduledThreadPoolExecutor TIMER =
             new ScheduledThreadPoolExecutor(1, Threads.factory("mortise-jdbc-cancel"));
 
@@ -55,11 +60,30 @@ final class PostgresSession extends ServerSession {
 
     private long cancelAfter = Long.MAX_VALUE;
 
-    PostgresSession(Connection connection, ConnectionSource source, SqlErrors errors, boolean isolate) {
+    /** Warns if requests cannot be cancelled, once among the sessions that share {@code warned}. */
+    PostgresSession(
+            Connection connection, ConnectionSource source, SqlErrors errors, boolean isolate, AtomicBoolean warned) {
         super(connection, source, errors);
         this.isolate = isolate;
         this.source = source;
         executor = Drivers.call(connection, "org.postgresql.core.BaseConnection", "getQueryExecutor");
+        if ((executor == null || !DRIVER_CANCELS) && isOpen(connection) && !warned.getAndSet(true)) {
+            System.getLogger(PostgresSession.class.getName())
+                    .log(
+                            Level.WARNING,
+                            source.store() + ": cannot reach the driver's query executor, so a request that times out"
+                                    + " may keep its session on the server; use a supported version of"
+                                    + " org.postgresql:postgresql, and a pool whose connections can be unwrapped");
+        }
+    }
+
+    /** A closed connection cannot be unwrapped with any driver. */
+    private static boolean isOpen(Connection connection) {
+        try {
+            return !connection.isClosed();
+        } catch (SQLException e) {
+            return false;
+        }
     }
 
     @Override
@@ -107,9 +131,7 @@ final class PostgresSession extends ServerSession {
 
     /** Sends a cancel request on a new thread, because that opens a connection to a server that may not respond. */
     private void cancel() {
-        Threads.start(
-                "mortise-jdbc-cancel",
-                () -> Drivers.invoke(executor, "org.postgresql.core.QueryExecutor", "sendQueryCancel"));
+        Threads.start("mortise-jdbc-cancel", () -> Drivers.invoke(executor, EXECUTOR, CANCEL));
     }
 
     /** Costs no round trip unless a transaction is open. */
