@@ -15,7 +15,8 @@ public final class Versions {
 
     /** The version in a {@code pom.properties} resource. Empty if there is none to read, as in a repackaged jar. */
     public static Optional<String> read(Class<?> owner, String resource) {
-        try (InputStream in = owner.getResourceAsStream(resource)) {
+        // On the module path, the class itself would search only its own module.
+        try (InputStream in = owner.getClassLoader().getResourceAsStream(resource)) {
             Properties properties = new Properties();
             if (in != null) {
                 properties.load(in);

@@ -20,8 +20,8 @@ class VersionsTest {
 
     @Test
     void onlyAJarThatStatesItsVersionHasOne() {
-        assertThat(Versions.read(getClass(), "/META-INF/maven/org.assertj/assertj-core/pom.properties"))
+        assertThat(Versions.read(getClass(), "META-INF/maven/org.assertj/assertj-core/pom.properties"))
                 .isPresent();
-        assertThat(Versions.read(getClass(), "/missing/pom.properties")).isEmpty();
+        assertThat(Versions.read(getClass(), "missing/pom.properties")).isEmpty();
     }
 }

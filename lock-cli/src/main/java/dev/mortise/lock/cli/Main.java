@@ -162,7 +162,7 @@ final class Main {
 
     /** Returns the version that Maven wrote into the jar. */
     private static String version() {
-        return Versions.read(Main.class, "/META-INF/maven/dev.mortise/lock-cli/pom.properties")
+        return Versions.read(Main.class, "META-INF/maven/dev.mortise/lock-cli/pom.properties")
                 .orElse("(not from a jar)");
     }
 }

@@ -14,7 +14,7 @@ final class Libraries {
 
     /** Runs code that connects. A shaded Redisson may not state its version, and is then judged by whether it links. */
     static <T> T using(Supplier<T> connect) {
-        String version = Versions.read(Libraries.class, "/META-INF/maven/org.redisson/redisson/pom.properties")
+        String version = Versions.read(Libraries.class, "META-INF/maven/org.redisson/redisson/pom.properties")
                 .orElse(null);
         if (version != null && !SUPPORTED_REDISSON.matcher(version).matches()) {
             throw unsupported("Redisson " + version + " is not supported", null);

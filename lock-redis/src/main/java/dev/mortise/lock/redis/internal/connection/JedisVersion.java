@@ -9,8 +9,8 @@ public final class JedisVersion {
 
     /** Throws if the version of Jedis is unsupported. Accepts a repackaged Jedis that does not state its version. */
     public static void require(String store) {
-        String version = Versions.read(JedisVersion.class, "/redis/clients/jedis/pom.properties")
-                .or(() -> Versions.read(JedisVersion.class, "/META-INF/maven/redis.clients/jedis/pom.properties"))
+        String version = Versions.read(JedisVersion.class, "redis/clients/jedis/pom.properties")
+                .or(() -> Versions.read(JedisVersion.class, "META-INF/maven/redis.clients/jedis/pom.properties"))
                 .orElse(null);
         if (version != null && !version.matches("[678]\\..*")) {
             throw LockStoreException.permanentFailure(
