@@ -475,6 +475,8 @@
           <artifactId>maven-compiler-plugin</artifactId>
           <version>3.14.1</version>
           <configuration>
+            <!-- For the builds that fork the compiler. -->
+            <executable>${java.home}/bin/javac</executable>
             <proc>none</proc>
             <showWarnings>true</showWarnings>
             <compilerArgs>
@@ -737,7 +739,6 @@
             <configuration>
               <!-- Error Prone reads javac's internals. A forked compiler gets the JVM options for that without changing Maven's. -->
               <fork>true</fork>
-              <executable>${java.home}/bin/javac</executable>
               <compilerArgs combine.children="append">
                 <arg>-XDcompilePolicy=simple</arg>
                 <arg>--should-stop=ifError=FLOW</arg>

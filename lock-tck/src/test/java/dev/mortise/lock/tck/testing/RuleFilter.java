@@ -1,5 +1,8 @@
 package dev.mortise.lock.tck.testing;
 
+import dev.mortise.lock.tck.internal.rules.LostResponseRules;
+import dev.mortise.lock.TestTier;
+import java.util.Optional;
 import dev.mortise.lock.tck.internal.model.Rule;
 import dev.mortise.lock.tck.internal.rules.Settings;
 import java.lang.reflect.Method;
@@ -23,14 +26,20 @@ public final class RuleFilter implements PostDiscoveryFilter {
         }
         return FilterResult.includedIf(!(test.getSource().orElse(null) instanceof MethodSource source
                 && StoreTck.class.isAssignableFrom(source.getJavaClass())
-                && omits(ConformanceTable.rowOf(source.getJavaClass()), source.getJavaMethod())));
+                && ruleOf(source.getJavaMethod()).filter(rule -> isLeftToCi(rule) || kitSkips(source.getJavaClass(), rule)).isPresent()));
     }
 
-    static boolean omits(ConformanceTable.Row row, Method test) {
-        if (!test.getName().startsWith("rule_")) {
-            return false;
-        }
-        Rule rule = Rule.valueOf(test.getName().replaceFirst("rule_(\\d+_\\d+)_.*", "R$1"));
+    static Optional<Rule> ruleOf(Method test) {
+        return Optional.of(test.getName()).filter(name -> name.startsWith("rule_")).map(name -> Rule.valueOf(name.replaceFirst("rule_(\\d+_\\d+)_.*", "R$1")));
+    }
+
+    /** These rules wait for timeouts and reconnects, which takes half of ZooKeeper's short run. */
+    private static boolean isLeftToCi(Rule rule) {
+        return LostResponseRules.has(rule) && !TestTier.FAULTS.isIncluded();
+    }
+
+    static boolean kitSkips(Class<?> test, Rule rule) {
+        ConformanceTable.Row row = ConformanceTable.rowOf(test);
         return row.skipped().contains(rule.number())
                 || (rule == Rule.R8_6 && Boolean.getBoolean("mortise.tck.skip-load"))
                 || (row.runsShort() && !shortRules().contains(rule));

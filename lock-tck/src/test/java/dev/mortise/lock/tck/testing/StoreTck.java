@@ -35,9 +35,8 @@ public abstract class StoreTck extends LockTck {
     /** The kit must agree with {@link RuleFilter}. This also adds those rules, with the reasons, to the report. */
     @Test
     final void omittedRulesCannotBeTested() {
-        ConformanceTable.Row row = ConformanceTable.rowOf(getClass());
         for (Method test : LockTck.class.getDeclaredMethods()) {
-            if (RuleFilter.omits(row, test)) {
+            if (RuleFilter.ruleOf(test).filter(rule -> RuleFilter.kitSkips(getClass(), rule)).isPresent()) {
                 assertThatThrownBy(() -> ReflectionSupport.invokeMethod(test, this), test.getName())
                         .isInstanceOf(TestAbortedException.class);
             }
