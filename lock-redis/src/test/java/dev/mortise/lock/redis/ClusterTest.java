@@ -24,7 +24,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterAll;
@@ -399,27 +403,38 @@ class ClusterTest {
     /** Renewals go to all servers at once. A server that does not respond leaves only its own leases unknown. */
     @Test
     void hangingServerDoesNotDelayTheOthers() throws Exception {
-        useShortCallTimeout();
+        Duration callTimeout = Duration.ofSeconds(10);
+        backend.close();
+        backend = cluster.connect(callTimeout);
         List<Grant> grants = new ArrayList<>();
         for (int i = 0; i < 3; i++) {
             grants.add(acquire(cluster.name(i, 0)));
             grants.add(acquire(cluster.name(i, 1)));
         }
         RedisServer down = cluster.masters.get(1);
+        ExecutorService threads = Executors.newCachedThreadPool();
         down.signal("STOP");
         try {
-            for (int i = 0; i < 3; i++) {
-                Stopwatch watch = Stopwatch.start();
-                Renewal renewal = backend.renew(grants);
+            Callable<Renewal> renew = () -> backend.renew(grants);
+            Stopwatch watch = Stopwatch.start();
+            // One renewal hangs on a pooled connection, and the others while they connect.
+            List<Future<Renewal>> renewals = threads.invokeAll(List.of(renew, renew, renew));
+            // A renewal waits a quarter of the call timeout, and the hanging request fails after 15/16 of it.
+            // The bound is fixed, because the allowance of a busy machine can exceed the difference.
+            assertThat(watch.elapsed()).isLessThan(callTimeout.multipliedBy(7).dividedBy(8));
+            for (Future<Renewal> each : renewals) {
+                Renewal renewal = each.get();
                 assertThat(renewal.live()).hasSize(4);
                 assertThat(renewal.ended()).isEmpty();
                 assertThat(renewal.live()).noneMatch(grant -> cluster.of(grant.name()) == down);
-                watch.assertWithin(SHORT_TIMEOUT);
-                Grant other = acquire(cluster.name(0, 7));
-                assertThat(backend.release(other.claim())).isTrue();
             }
+            // The requests that still hang block no call to another server.
+            Grant other = acquire(cluster.name(0, 7));
+            assertThat(backend.renew(List.of(other)).live()).hasSize(1);
+            assertThat(backend.release(other.claim())).isTrue();
         } finally {
             down.signal("CONT");
+            threads.shutdownNow();
         }
         await().atMost(Duration.ofSeconds(30))
                 .ignoreExceptions()

@@ -114,9 +114,11 @@ class FaultsTest {
         });
     }
 
+    /** A refused connection fails a call at once, and is not retried until the call timeout. */
     @Test
     void deadServerFailsCallsPromptly() throws InterruptedException {
-        useShortCallTimeout();
+        far.close();
+        far = store.connect(Duration.ofMinutes(1));
         Grant grant = acquire(far, "a");
         store.server.kill();
         assertAllEnd(far, grant);
