@@ -44,7 +44,11 @@ public final class Stopwatch {
         return FIXED.plusNanos(PARTIES * (LAG.get() - lagAtStart));
     }
 
-    /** Fails if more than the limit and the allowance have elapsed. The bug under test must take clearly longer. */
+    /**
+     * Fails if more than the limit and the allowance have elapsed. The allowance hides an error of a few seconds, so the
+     * bug under test must wait for something far longer, such as a lease of a minute or a fault that outlasts the call.
+     * To detect a smaller error, assert the timeout that was sent.
+     */
     public void assertWithin(Duration limit) {
         Duration elapsed = elapsed();
         Duration allowance = allowance();

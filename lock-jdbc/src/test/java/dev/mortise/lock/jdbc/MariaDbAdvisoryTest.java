@@ -22,6 +22,7 @@ import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreUri;
 import dev.mortise.lock.tck.TcpProxy;
 import java.sql.Connection;
+import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
@@ -29,10 +30,12 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -235,14 +238,42 @@ class MariaDbAdvisoryTest {
     @ValueSource(longs = {200, 1_200})
     @RealTime
     void patience(long millis) throws Exception {
+        List<String> waits = new CopyOnWriteArrayList<>();
+        LockBackend waiter = store.client(
+                Duration.ofMinutes(1), connection -> TestStore.recording(connection, "GET_LOCK(?, ?)", 2, waits::add));
         granted(client, claim("n"));
-        Claim claim = claim("n");
-        Stopwatch watch = Stopwatch.start();
-        assertThat(rival.acquire(claim, Duration.ofMillis(millis)).grant()).isEmpty();
-        watch.assertWithin(Duration.ofMillis(millis));
-        assertThat(watch.elapsed()).isGreaterThanOrEqualTo(Duration.ofMillis(millis - 60));
-        assertThat(rival.release(claim)).isFalse();
+        for (int i = 0; waits.isEmpty(); i++) {
+            // On a busy machine, the patience can end before the acquire joins the queue.
+            assertThat(i).as("acquires that did not queue").isLessThan(20);
+            Claim claim = claim("n");
+            Stopwatch watch = Stopwatch.start();
+            assertThat(waiter.acquire(claim, Duration.ofMillis(millis)).grant()).isEmpty();
+            // The call timeout is not added to the wait.
+            watch.assertWithin(Duration.ofMillis(millis));
+            assertThat(watch.elapsed()).isGreaterThanOrEqualTo(Duration.ofMillis(millis - 60));
+            assertThat(waiter.release(claim)).isFalse();
+        }
+        assertThat(waits.stream().mapToDouble(Double::parseDouble).sum())
+                .as("sum of the timeouts sent, in seconds: %s", waits)
+                .isLessThanOrEqualTo((millis + 60) / 1000.0);
         await().until(() -> waiting() == 0);
+    }
+
+    /** The idle timeout is the lease, rounded up to seconds, even if the session had another lease before. */
+    @Test
+    void idleTimeoutIsTheLease() throws SQLException {
+        AtomicReference<Connection> used = new AtomicReference<>();
+        LockBackend holder =
+                store.client(CALL_TIMEOUT, connection -> TestStore.observed(connection, sql -> used.set(connection)));
+        for (long seconds : new long[] {90, 30}) {
+            Grant grant = granted(holder, claim("n", Duration.ofSeconds(seconds).minusMillis(900)));
+            try (Statement statement = used.get().createStatement();
+                    ResultSet row = statement.executeQuery("SELECT @@wait_timeout")) {
+                assertThat(row.next()).isTrue();
+                assertThat(row.getLong(1)).isEqualTo(seconds);
+            }
+            assertThat(holder.release(grant.claim())).isTrue();
+        }
     }
 
     /** A waiter leaves the queue when it is interrupted, or when its client is closed. */
@@ -296,13 +327,16 @@ class MariaDbAdvisoryTest {
             Stopwatch watch = Stopwatch.start();
             proxy.requests(TcpProxy.Mode.DROP);
             proxy.replies(TcpProxy.Mode.DROP);
-            assertThat(keyHolder("n")).isPositive();
+            long silent = keyHolder("n");
+            assertThat(silent).isPositive();
             Future<Attempt> waiter = waiter(rival, claim("n"));
             Grant next = grant(waiter);
             assertThat(next.token()).isGreaterThan(grant.token());
             assertThat(next.since() - grant.since()).isGreaterThan(0);
-            watch.assertWithin(lease.plusSeconds(2));
             assertThat(System.nanoTime() - grant.since()).isGreaterThanOrEqualTo(lease.toNanos());
+            await().until(() -> keyHolder("n") != silent);
+            // The waiter's patience and the server's default idle timeout are far longer.
+            watch.assertWithin(lease.plusSeconds(2));
             assertThat(rival.release(next.claim())).isTrue();
 
             proxy.heal();

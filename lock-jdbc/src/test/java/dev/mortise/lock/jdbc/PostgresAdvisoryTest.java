@@ -33,6 +33,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -408,17 +409,39 @@ class PostgresAdvisoryTest {
     @Test
     @RealTime
     void patienceEnds() throws Exception {
+        List<String> waits = new CopyOnWriteArrayList<>();
+        LockBackend waiter = store.client(
+                Duration.ofMinutes(1),
+                connection -> TestStore.recording(connection, "pg_advisory_lock(", 1, waits::add));
         granted(client, claim("n"));
-        for (int i = 0; i < 3; i++) {
+        for (int i = 0; i < 3 || waits.isEmpty(); i++) {
+            // On a busy machine, the patience can end before the acquire joins the queue.
+            assertThat(i).as("acquires that did not queue").isLessThan(50);
             Stopwatch watch = Stopwatch.start();
-            Attempt refused = rival.acquire(claim("n"), Duration.ofMillis(200));
+            Attempt refused = waiter.acquire(claim("n"), Duration.ofMillis(200));
             assertThat(refused.grant()).isEmpty();
+            // The call timeout is not added to the wait.
             watch.assertWithin(Duration.ofMillis(200));
             assertThat(watch.elapsed()).isGreaterThanOrEqualTo(Duration.ofMillis(180));
             assertThat(refused.rest().orElseThrow()).isLessThanOrEqualTo(TestStore.LEASE);
         }
+        assertThat(waits).map(Long::valueOf).as("lock timeouts sent, in ms").allMatch(millis -> millis <= 200);
         await().until(() -> waiting("n") == 0);
         assertThat(keyHolders("n")).isEqualTo(1);
+    }
+
+    /** The server ends a silent holder's session after its lease, even if the session had another lease before. */
+    @Test
+    void idleTimeoutIsTheLease() {
+        List<String> timeouts = new CopyOnWriteArrayList<>();
+        LockBackend holder = store.client(
+                CALL_TIMEOUT,
+                connection -> TestStore.recording(connection, "'idle_session_timeout'", 1, timeouts::add));
+        for (long millis : new long[] {90_000, 30_500}) {
+            Grant grant = granted(holder, claim("n", Duration.ofMillis(millis)));
+            assertThat(timeouts).endsWith(String.valueOf(millis));
+            assertThat(holder.release(grant.claim())).isTrue();
+        }
     }
 
     /** An interrupt ends a wait and removes it from the server's queue. The next waiter gets the lock. */

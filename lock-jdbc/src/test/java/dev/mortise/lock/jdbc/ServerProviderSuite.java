@@ -22,6 +22,8 @@ import java.sql.SQLException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -105,7 +107,13 @@ abstract class ServerProviderSuite<S extends ServerStore> {
             Stopwatch watch = Stopwatch.start();
             assertThatThrownBy(() -> store.provider().open(uri, context(callTimeout)))
                     .isInstanceOf(LockStoreException.class)
-                    .hasMessageContaining("did not answer within");
+                    .satisfies(e -> {
+                        Matcher waited = Pattern.compile("did not answer within (\\d+) ms")
+                                .matcher(e.getMessage());
+                        assertThat(waited.find()).as(e.getMessage()).isTrue();
+                        assertThat(Long.parseLong(waited.group(1))).isLessThanOrEqualTo(callTimeout.toMillis());
+                    });
+            // The server stays silent, so retries without a deadline would not end.
             watch.assertWithin(callTimeout);
             assertThat(watch.elapsed()).isGreaterThan(callTimeout.minusMillis(10));
         }

@@ -34,6 +34,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
@@ -315,6 +316,22 @@ abstract class TestStore implements AutoCloseable {
                 arguments[0] = rewritten.apply((String) arguments[0]);
             }
             return method.invoke(connection, arguments);
+        });
+    }
+
+    /** Reports each value of parameter {@code index}, counted from 1, of the statements that contain {@code text}. */
+    static Connection recording(Connection connection, String text, int index, Consumer<String> values) {
+        return proxy(Connection.class, (method, arguments) -> {
+            Object result = method.invoke(connection, arguments);
+            if (!(result instanceof PreparedStatement statement) || !((String) arguments[0]).contains(text)) {
+                return result;
+            }
+            return proxy(PreparedStatement.class, (m, args) -> {
+                if (m.getName().equals("setObject") && args[0].equals(index)) {
+                    values.accept(args[1].toString());
+                }
+                return m.invoke(statement, args);
+            });
         });
     }
 
