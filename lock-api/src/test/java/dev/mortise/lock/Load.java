@@ -22,6 +22,9 @@ import java.util.concurrent.atomic.AtomicLong;
  * undo calls that get no response, and rely on a lease until its deadline. Only the test's thread may call this class.
  */
 public final class Load implements AutoCloseable {
+    /** Limits how long locks are held, so that a long lease does not slow the load down. */
+    private static final Duration LONGEST_PERIOD = Duration.ofSeconds(2);
+
     private final Holds holds;
     private final Duration lease;
     private final Duration callTimeout;
@@ -32,6 +35,7 @@ public final class Load implements AutoCloseable {
     /** The call that each thread is in. */
     private final Map<Thread, Call> calls = new ConcurrentHashMap<>();
 
+    /** Detects a call that hangs. A call that only waits for the end of a short fault stays within the allowance. */
     private record Call(Stopwatch watch, Duration limit) {
         boolean isOverdue() {
             return watch.elapsed().compareTo(limit.plus(watch.allowance())) > 0;
@@ -136,8 +140,9 @@ public final class Load implements AutoCloseable {
     }
 
     private void hold(LockBackend client, Hold hold, SplittableRandom random) throws InterruptedException {
-        // Most holds are short; one in six lasts up to two leases, if its renewals succeed.
-        long end = hold.given + random.nextLong(random.nextInt(6) == 0 ? 2 * lease.toNanos() : lease.toNanos() / 10);
+        long period = Math.min(lease.toNanos(), LONGEST_PERIOD.toNanos());
+        // Most holds are short; one in six lasts up to two periods, if its renewals succeed.
+        long end = hold.given + random.nextLong(random.nextInt(6) == 0 ? 2 * period : period / 10);
         while (!over && System.nanoTime() - Math.min(end, hold.until) < 0) {
             TimeUnit.MILLISECONDS.sleep(Math.min(lease.toMillis() / 6, 10 + random.nextInt(100)));
             long deadline = hold.until;

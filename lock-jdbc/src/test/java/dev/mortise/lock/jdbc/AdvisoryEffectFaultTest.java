@@ -43,7 +43,12 @@ import org.junit.jupiter.params.provider.ValueSource;
 @RealTime
 class AdvisoryEffectFaultTest {
     private static final Duration LEASE = Duration.ofMillis(1500);
-    private static final Duration BOUND = LEASE.plusSeconds(2);
+
+    /** A leaked key or claim stays for at least half of its lease, so only a long lease reveals the leak. */
+    private static final Duration LONG = Duration.ofMinutes(1);
+
+    /** How late the server may be in ending the session of a closed connection. */
+    private static final Duration LAG = Duration.ofSeconds(3);
 
     private static PostgresServer server;
 
@@ -80,7 +85,7 @@ class AdvisoryEffectFaultTest {
     private void awaitNoKeys() {
         Stopwatch watch = Stopwatch.start();
         await().until(fixture::advisoryLocks, left -> left == 0);
-        watch.assertWithin(BOUND);
+        watch.assertWithin(LAG);
     }
 
     /**
@@ -91,15 +96,14 @@ class AdvisoryEffectFaultTest {
     void lockedRowFailsTheAcquireAndFreesTheKey() throws Exception {
         LockBackend client = fixture.shortTimeoutClient("client");
         LockBackend other = fixture.client("other");
-        Duration longer = Duration.ofSeconds(30);
         for (int i = 0; i < 3; i++) {
-            Hold before = fixture.holds.sure(client, "n", longer);
+            Hold before = fixture.holds.sure(client, "n", LONG);
             assertThat(fixture.holds.release(client, before)).isTrue();
             try (Connection outsider = fixture.store.sql();
                     Statement statement = outsider.createStatement()) {
                 outsider.setAutoCommit(false);
                 statement.execute("SELECT * FROM mortise_lock WHERE name = 'n' FOR UPDATE");
-                Claim claim = Holds.claim("n", longer);
+                Claim claim = Holds.claim("n", LONG);
                 Stopwatch watch = Stopwatch.start();
                 assertThatThrownBy(() -> client.acquire(claim, Duration.ZERO))
                         .isInstanceOf(LockStoreException.class)
@@ -109,7 +113,7 @@ class AdvisoryEffectFaultTest {
                 outsider.rollback();
             }
             // The failed acquire has no late effect, so this client or another can take the lock.
-            Hold after = fixture.holds.sure(i == 0 ? other : client, "n", longer);
+            Hold after = fixture.holds.sure(i == 0 ? other : client, "n", LONG);
             assertThat(after.token).isGreaterThan(before.token);
             assertThat(fixture.holds.release(i == 0 ? other : client, after)).isTrue();
             awaitNoKeys();
@@ -124,8 +128,7 @@ class AdvisoryEffectFaultTest {
     void theRowOfAHolderIsLocked() throws Exception {
         LockBackend client = fixture.shortTimeoutClient("client");
         LockBackend other = fixture.client("other");
-        Duration longer = Duration.ofSeconds(30);
-        Hold first = fixture.holds.sure(client, "n", longer);
+        Hold first = fixture.holds.sure(client, "n", LONG);
         try (Connection outsider = fixture.store.sql();
                 Statement statement = outsider.createStatement()) {
             outsider.setAutoCommit(false);
@@ -140,7 +143,7 @@ class AdvisoryEffectFaultTest {
             outsider.rollback();
         }
         assertThat(client.release(first.claim)).isTrue();
-        Hold next = fixture.holds.sure(other, "n", longer);
+        Hold next = fixture.holds.sure(other, "n", LONG);
         assertThat(client.release(first.claim)).isFalse();
         assertThat(fixture.holds.renew(other, next)).isTrue();
     }
@@ -160,8 +163,9 @@ class AdvisoryEffectFaultTest {
                 return fits;
             });
             Stopwatch watch = Stopwatch.start();
-            Hold hold = fixture.holds.sure(client, "n", LEASE);
-            watch.assertWithin(BOUND);
+            Hold hold = fixture.holds.sure(client, "n", LONG);
+            // The claim whose response was lost is released, and not left to expire.
+            watch.assertWithin(PostgresFixture.SHORT_TIMEOUT.plus(LAG));
             boolean renewed = i % 2 == 0 && retrying(() -> fixture.holds.renew(client, hold));
             boolean released = retrying(() -> fixture.holds.release(client, hold));
             assertThat(renewed || released || lost.get() > 0).isTrue();
@@ -200,13 +204,8 @@ class AdvisoryEffectFaultTest {
         AtomicInteger cancelled = new AtomicInteger();
         Future<?> cancels = threads.submit(() -> cancel(over, cancelled));
         Future<?> interrupts = threads.submit(() -> interrupted(clients.get(0), over));
-        try (Load load = new Load(
-                fixture.holds,
-                clients,
-                List.of("a", "b", "c"),
-                Duration.ofSeconds(2),
-                PostgresFixture.SHORT_TIMEOUT,
-                true)) {
+        try (Load load =
+                new Load(fixture.holds, clients, List.of("a", "b", "c"), LONG, PostgresFixture.SHORT_TIMEOUT, true)) {
             for (int i = 0; i < 4; i++) {
                 load.awaitService(Duration.ofSeconds(60));
             }
@@ -253,7 +252,7 @@ class AdvisoryEffectFaultTest {
         Random random = new Random(4);
         Thread taker = new Thread(() -> {
             while (!over.get()) {
-                Claim claim = Holds.claim("interrupted", LEASE);
+                Claim claim = Holds.claim("interrupted", LONG);
                 try {
                     Optional<Hold> hold = fixture.holds.take(client, claim, Duration.ofMillis(100));
                     hold.ifPresent(each -> each.until = Math.min(each.until, System.nanoTime()));

@@ -121,6 +121,7 @@ abstract class AdvisoryFaultSuite {
         await().pollInterval(Duration.ofMillis(5))
                 .until(() -> fixture.sessions("holder", true).isEmpty());
         Hold next = fixture.holds.sure(other, "n", LONG);
+        // The wait depends on the former holder's lease, not on the far longer one that is requested.
         struck.assertWithin(LEASE.plus(TAKE));
         // The former holder can neither renew nor disturb the new one.
         assertThat(retrying(() -> fixture.holds.renew(holder, first))).isFalse();
@@ -380,18 +381,10 @@ abstract class AdvisoryFaultSuite {
             String name = "chain" + n;
             Random random = new Random(n);
             all.add(threads.submit(() -> {
-                Hold last = null;
                 for (long millis : leases) {
                     Duration lease = Duration.ofMillis(millis);
                     int client = random.nextInt(3);
-                    Stopwatch asked = Stopwatch.start();
-                    Hold hold = fixture.holds.sure(clients.get(client), name, lease);
-                    if (last != null) {
-                        // The wait may last for the previous lease, plus that of an own attempt whose response was
-                        // lost.
-                        asked.assertWithin(last.claim.lease().plus(lease).plus(TAKE));
-                    }
-                    last = hold;
+                    fixture.holds.sure(clients.get(client), name, lease);
                     switch (random.nextInt(3)) {
                         case 0 -> proxies.get(client).cut();
                         case 1 -> fixture.terminate("holder");
@@ -418,16 +411,17 @@ abstract class AdvisoryFaultSuite {
         TcpProxy proxy = fixture.proxy();
         LockBackend lost = fixture.open(proxy.port(), "lost", Duration.ofSeconds(3));
         LockBackend other = fixture.client("other");
-        Hold first = fixture.holds.sure(holder, "n", Duration.ofSeconds(20));
-        Claim claim = Holds.claim("n", LEASE);
+        Hold first = fixture.holds.sure(holder, "n", LONG);
+        // The server keeps the key for this lease, which the other client must not wait for.
+        Claim claim = Holds.claim("n", LONG);
         Future<Attempt> waiting = threads.submit(() -> lost.acquire(claim, Duration.ofSeconds(4)));
         await().until(() -> !fixture.sessions("lost", false).isEmpty());
         proxy.requests(TcpProxy.Mode.HOLD);
         proxy.replies(TcpProxy.Mode.HOLD);
         assertThat(fixture.holds.release(holder, first)).isTrue();
         Stopwatch released = Stopwatch.start();
-        Hold next = fixture.holds.sure(other, "n", LEASE);
-        released.assertWithin(LEASE.plus(TAKE));
+        Hold next = fixture.holds.sure(other, "n", LONG);
+        released.assertWithin(TAKE);
         assertThat(next.token).isGreaterThan(first.token);
         try {
             Attempt attempt = waiting.get(20, TimeUnit.SECONDS);

@@ -34,6 +34,12 @@ import org.junit.jupiter.api.Test;
 class MariaDbAdvisoryFaultTest extends AdvisoryFaultSuite {
     private static final List<String> CLIENTS = List.of("one", "two", "three");
 
+    /** A leaked key or claim stays for at least half of its lease, so only a long lease reveals the leak. */
+    private static final Duration LONG = Duration.ofMinutes(1);
+
+    /** How late the server may be in ending the session of a closed connection. */
+    private static final Duration LAG = Duration.ofSeconds(3);
+
     private static MariaDbServer server;
 
     @BeforeAll
@@ -56,8 +62,7 @@ class MariaDbAdvisoryFaultTest extends AdvisoryFaultSuite {
         await().pollInterval(Duration.ofMillis(10))
                 .until(() -> CLIENTS.stream()
                         .allMatch(client -> fixture.sessions(client, true).isEmpty()));
-        // The bound is a lease of 2 s plus the server's lag. A key that stays for a lease of 30 s exceeds it.
-        watch.assertWithin(Duration.ofSeconds(4));
+        watch.assertWithin(LAG);
     }
 
     /** Kills statements and sessions at random. No advisory lock is left afterwards. */
@@ -67,18 +72,14 @@ class MariaDbAdvisoryFaultTest extends AdvisoryFaultSuite {
         try (AdvisoryFixture fixture = fixture()) {
             List<LockBackend> clients = new ArrayList<>();
             for (String client : CLIENTS) {
-                clients.add(fixture.client(client));
+                // A killed request may get no complete response, and then takes the whole call timeout.
+                clients.add(fixture.shortTimeoutClient(client));
             }
             AtomicBoolean over = new AtomicBoolean();
             AtomicInteger killed = new AtomicInteger();
             Future<?> kills = threads.submit(() -> kill(over, killed));
             try (Load load = new Load(
-                    fixture.holds,
-                    clients,
-                    List.of("a", "b", "c"),
-                    Duration.ofSeconds(2),
-                    TestStore.CALL_TIMEOUT,
-                    true)) {
+                    fixture.holds, clients, List.of("a", "b", "c"), LONG, AdvisoryFixture.SHORT_TIMEOUT, true)) {
                 load.awaitService(Duration.ofSeconds(30));
                 await().atMost(Duration.ofSeconds(60)).until(() -> killed.get() > TestStore.times(15, 100));
                 load.awaitService(Duration.ofSeconds(30));
@@ -126,10 +127,9 @@ class MariaDbAdvisoryFaultTest extends AdvisoryFaultSuite {
     void lockedRowFailsTheAcquireAndFreesTheKey() throws Exception {
         try (AdvisoryFixture fixture = fixture()) {
             LockBackend client = fixture.shortTimeoutClient("one");
-            Duration longer = Duration.ofSeconds(30);
-            Hold before = fixture.holds.sure(client, "n", longer);
+            Hold before = fixture.holds.sure(client, "n", LONG);
             assertThat(fixture.holds.release(client, before)).isTrue();
-            Claim claim = Holds.claim("n", longer);
+            Claim claim = Holds.claim("n", LONG);
             try (Connection outsider = fixture.store().sql();
                     Statement statement = outsider.createStatement()) {
                 outsider.setAutoCommit(false);
@@ -141,7 +141,7 @@ class MariaDbAdvisoryFaultTest extends AdvisoryFaultSuite {
                 outsider.rollback();
             }
             assertThat(client.release(claim)).isFalse();
-            Hold after = fixture.holds.sure(client, "n", longer);
+            Hold after = fixture.holds.sure(client, "n", LONG);
             assertThat(after.token).isGreaterThan(before.token);
             assertThat(fixture.holds.release(client, after)).isTrue();
             awaitNoKeys(fixture);

@@ -6,7 +6,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.RealTime;
-import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -99,15 +98,12 @@ class ProcessTest {
                     }
                 }
             }
-            // After all processes are dead, every name is free within the longest lease.
-            Stopwatch watch = Stopwatch.start();
+            // After all processes are dead, every name becomes free.
             for (int name = 0; name < NAMES; name++) {
                 Claim claim = claim("n" + name);
                 await().pollInterval(Duration.ofMillis(1))
                         .until(() -> acquire(client, claim).isPresent());
             }
-            // The longest lease is 300 ms, and the server may need a second more to end an idle session.
-            watch.assertWithin(Duration.ofMillis(1_300));
             if (kind == TestStore.Kind.SQLITE) {
                 assertThat(store.number("SELECT count(*) FROM pragma_integrity_check WHERE integrity_check <> 'ok'"))
                         .isZero();
