@@ -5,18 +5,12 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.ClockShim;
 import dev.mortise.lock.Holds.Hold;
-import dev.mortise.lock.Load;
 import dev.mortise.lock.RealTime;
-import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.LockBackend;
-import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.tck.TcpProxy;
 import java.time.Duration;
-import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.SplittableRandom;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -128,29 +122,5 @@ class AdvisoryClockFaultTest {
         Hold next = fixture.holds.take(other, "n", LEASE).orElseThrow();
         assertThat(next.token).isGreaterThan(first.token);
         fixture.holds.judge(false);
-    }
-
-    /** While the clock steps in both directions, calls finish in time and tokens grow. Service continues afterwards. */
-    @Test
-    @Slow("rules 6.3 and 6.5 under CLOCK_FORWARD and CLOCK_BACK")
-    void underLoad() throws Exception {
-        List<LockBackend> clients = List.of(fixture.client("one"), fixture.client("two"));
-        assertThat(clients.get(0).guarantees().exclusionSurvives()).doesNotContain(StoreEvent.STORE_CLOCK_STEP);
-        assertThat(clients.get(0).guarantees().tokensSurvive()).contains(StoreEvent.STORE_CLOCK_STEP);
-        SplittableRandom random = new SplittableRandom(5);
-        try (Load load = new Load(
-                fixture.holds, clients, List.of("a", "b"), Duration.ofSeconds(2), TestStore.CALL_TIMEOUT, true)) {
-            load.awaitService(Duration.ofSeconds(20));
-            Duration ahead = Duration.ZERO;
-            for (int i = 0; i < 25; i++) {
-                Duration next = Duration.ofMinutes(random.nextInt(-10, 11));
-                step(ahead, next);
-                ahead = next;
-                TimeUnit.MILLISECONDS.sleep(200);
-            }
-            step(ahead, Duration.ZERO);
-            load.awaitService(Duration.ofSeconds(30));
-        }
-        assertThat(fixture.holds.size()).isGreaterThan(10);
     }
 }

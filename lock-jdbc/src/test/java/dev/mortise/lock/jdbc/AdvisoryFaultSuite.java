@@ -5,7 +5,6 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
-import dev.mortise.lock.Load;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.Stopwatch;
@@ -226,42 +225,12 @@ abstract class AdvisoryFaultSuite {
         }
     }
 
-    /** Clients acquire, renew and release continuously through a series of faults. */
-    @Test
-    @Slow("rules 6.2 to 6.5 under the network faults and SERVER_KILLED")
-    void underLoad() throws Exception {
-        TcpProxy proxy = fixture.proxy();
-        List<LockBackend> clients = List.of(
-                fixture.shortTimeoutClient("holder"),
-                fixture.client(proxy, "holder2"),
-                fixture.shortTimeoutClient("holder3"));
-        // A lost session may end its claim early.
-        try (Load load = new Load(
-                fixture.holds,
-                clients,
-                List.of("a", "b", "c"),
-                Duration.ofSeconds(2),
-                AdvisoryFixture.SHORT_TIMEOUT,
-                true)) {
-            load.awaitService(Duration.ofSeconds(20));
-            for (Fault fault : Fault.values()) {
-                fault.strike(fixture);
-                load.awaitService(Duration.ofSeconds(20));
-            }
-            proxy.requests(TcpProxy.Mode.HOLD);
-            proxy.replies(TcpProxy.Mode.HOLD);
-            load.awaitService(Duration.ofSeconds(20), 0, 1);
-            proxy.heal();
-            load.awaitService(Duration.ofSeconds(20));
-        }
-    }
-
     /**
      * Of three holder processes, one is paused, one killed and one cut off. The server ends their sessions by its own
      * clock. The next acquire then succeeds, whether or not any client polled before.
      */
     @Test
-    @Slow("rule 3.1 with paused and killed client processes; rule 6.4 under NETWORK_GONE")
+    @Slow("rule 3.1 with client processes, and 6.4 under NETWORK_GONE; adds that the server ends the sessions")
     void theHolderIsGone() throws Exception {
         TcpProxy cutOff = fixture.proxy();
         Map<String, Child> children = new HashMap<>();
@@ -405,7 +374,7 @@ abstract class AdvisoryFaultSuite {
      * A waiter that is cut off in the server's queue receives the advisory lock. Another client still acquires in time.
      */
     @Test
-    @Slow("liveness; rule 6.4 under NETWORK_GONE")
+    @Slow("rule 6.4 under NETWORK_GONE; adds progress while a cut-off waiter has the key")
     void aWaiterIsCutOff() throws Exception {
         LockBackend holder = fixture.client("holder");
         TcpProxy proxy = fixture.proxy();

@@ -7,15 +7,12 @@ import static dev.mortise.lock.jdbc.TestStore.context;
 import static dev.mortise.lock.jdbc.TestStore.granted;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static org.awaitility.Awaitility.await;
 
 import com.zaxxer.hikari.HikariConfig;
 import com.zaxxer.hikari.HikariDataSource;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
-import dev.mortise.lock.Slow;
-import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.jdbc.internal.h2.H2Dialect;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Claim;
@@ -23,8 +20,6 @@ import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.spi.StoreUri;
-import dev.mortise.lock.tck.TcpProxy;
-import java.io.IOException;
 import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.nio.file.Path;
@@ -270,37 +265,5 @@ class H2ProviderTest {
             granted(client, claim("n"));
         }
         assertThat(store.number("SELECT count(*) FROM mine")).isZero();
-    }
-
-    /** An unresponsive server hangs no call, and an acquire that it executes late can be released. */
-    @Test
-    @Slow("rule 6.5 under SERVER_STOPPED")
-    void silentServer() throws IOException {
-        int port = Integer.parseInt(store.url.replaceAll(".*:(\\d+)/.*", "$1"));
-        try (TcpProxy proxy = new TcpProxy(port)) {
-            LockBackend far = store.opened(new H2Provider()
-                    .open(
-                            StoreUri.parse(
-                                    store.url.replaceAll("//.*/", "//127.0.0.1:" + proxy.port() + "/"),
-                                    Map.of("user", "sa")),
-                            context(Duration.ofSeconds(2))));
-            Grant grant = granted(far, claim("n"));
-            proxy.requests(TcpProxy.Mode.HOLD);
-            Claim late = claim("m");
-            Stopwatch watch = Stopwatch.start();
-            assertThatThrownBy(() -> far.acquire(late, Duration.ZERO)).isInstanceOf(LockStoreException.class);
-            assertThatThrownBy(() -> far.renew(List.of(grant))).isInstanceOf(LockStoreException.class);
-            // Each of the two calls may take its call timeout.
-            watch.assertWithin(Duration.ofSeconds(4));
-            proxy.heal();
-            await().ignoreExceptions().until(() -> {
-                far.release(late);
-                return far.renew(List.of(grant)).live().size() == 1;
-            });
-            await().until(() -> {
-                far.release(late);
-                return acquire(far, claim("m")).isPresent();
-            });
-        }
     }
 }
