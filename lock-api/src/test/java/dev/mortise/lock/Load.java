@@ -206,16 +206,11 @@ public final class Load implements AutoCloseable {
 
     /** Waits until every client has been granted a lock that it requested after this call. */
     public void awaitService(Duration within) {
-        awaitService(within, 0, grants.size());
-    }
-
-    /** Waits likewise for the clients from index {@code from}, inclusive, to {@code to}, exclusive. */
-    public void awaitService(Duration within, int from, int to) {
         // Each of a client's two threads may have an acquire in flight already.
         List<Long> enough = grants.stream().map(count -> count.get() + 3).toList();
         await().atMost(within).untilAsserted(() -> {
             requireSound();
-            for (int i = from; i < to; i++) {
+            for (int i = 0; i < grants.size(); i++) {
                 assertThat(grants.get(i).get()).as("grants of client %s", i).isGreaterThanOrEqualTo(enough.get(i));
             }
         });

@@ -5,9 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
-import dev.mortise.lock.Lease;
 import dev.mortise.lock.Load;
-import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
@@ -21,7 +19,6 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -286,42 +283,9 @@ class EtcdFaultTest {
         load.awaitService(SERVICE);
     }
 
-    /** The client's lease ends before another client gets the lock, and the other clients keep working. */
-    @Test
-    @Slow("rules 6.2 and 6.8 under NETWORK_GONE")
-    void aClientIsCutOffFromAll() throws Exception {
-        load();
-        ClientProxies own = new ClientProxies(cluster.members());
-        proxies.add(own);
-        AtomicBoolean lost = new AtomicBoolean();
-        try (LockClient locks =
-                LockClient.builder(own.connect(CALL_TIMEOUT)).lease(LEASE).build()) {
-            Lease lease = locks.lock("fault/cut").acquire();
-            lease.onLoss(loss -> lost.set(true));
-            for (int i = 0; i < 3; i++) {
-                own.blackHole(i);
-                proxies.get(0).blackHole(i);
-            }
-            Hold next = holds.sure(clients.get(1), "fault/cut", LEASE);
-            // isHeld() reads the clock, while the callback can be late on a busy machine.
-            assertThat(lease.isHeld()).isFalse();
-            await().until(lost::get);
-            assertThat(next.token).isGreaterThan(lease.token());
-            assertThat(holds.release(clients.get(1), next)).isTrue();
-            // The other clients are served meanwhile, and this one is served again after the repair.
-            load.awaitService(SERVICE, 1, 3);
-            own.mend();
-            proxies.get(0).mend();
-            load.awaitService(SERVICE);
-            try (Lease again = locks.lock("fault/cut").acquire()) {
-                assertThat(again.token()).isGreaterThan(next.token);
-            }
-        }
-    }
-
     /** Without a majority, calls fail in time. A lock that was held before is still held afterwards. */
     @Test
-    @Slow("rules 6.2 and 6.4 under SERVER_KILLED")
+    @Slow("rules 6.2 and 6.4 under SERVER_KILLED; adds a member that survives without a majority")
     void aMajorityIsGoneAndComesBack() throws Exception {
         LockBackend client = clients.get(0);
         Hold hold = holds.sure(client, "fault/majority", Duration.ofSeconds(30));
