@@ -29,9 +29,6 @@ import org.junit.jupiter.api.Test;
 class ZooKeeperFaultTest {
     private static final Duration LEASE = Duration.ofSeconds(1);
 
-    /** Outlasts an election, even one that fails at first, and {@link #RECOVERY}. */
-    private static final Duration LONG_LEASE = Duration.ofSeconds(25);
-
     /** The time within which all clients are served again after a repair: an election, and new sessions. */
     private static final Duration RECOVERY = Duration.ofSeconds(20);
 
@@ -133,41 +130,10 @@ class ZooKeeperFaultTest {
     }
 
     /**
-     * Restarts each server in sequence, as a rolling upgrade does. A lease that outlasts an election is renewed
-     * throughout, and is never lost.
-     */
-    @Test
-    @Slow("rules 6.2 to 6.4 under LEADER_KILLED and MINORITY_KILLED")
-    void rollingRestart() throws Exception {
-        load(3);
-        ProxiedClient patient = idle();
-        Hold lasting = patient.acquireEventually("lasting", LONG_LEASE);
-        Renewer renewer = new Renewer(patient, lasting);
-        try {
-            for (int i = 0; i < 3; i++) {
-                three.server(i).stop();
-                awaitAllServed(System.nanoTime());
-                three.server(i).start();
-                three.awaitMember(i);
-            }
-            awaitAllServed(System.nanoTime());
-        } finally {
-            renewer.stop();
-        }
-        assertThat(renewer.ended)
-                .as("%s, told of its end %s ns before its deadline", lasting, renewer.early)
-                .isFalse();
-        assertThat(ProxiedClient.held(lasting))
-                .as("a lease of " + LONG_LEASE + " through all of it")
-                .isTrue();
-        assertThat(patient.release(lasting)).isTrue();
-    }
-
-    /**
      * Clients that reach only the partitioned leader get no grant or renewal, and their locks pass to other clients.
      */
     @Test
-    @Slow("rule 6.2 under LEADER_CUT_OFF")
+    @Slow("rule 6.2 under LEADER_CUT_OFF; adds clients that reach only the partitioned leader")
     void theLeaderIsCutFromItsPeers() throws Exception {
         int server = three.leader();
         load(2);
@@ -211,7 +177,7 @@ class ZooKeeperFaultTest {
 
     /** Clients that lose the leader, or a majority, continue on another server. */
     @Test
-    @Slow("availability; rule 6.2 under NETWORK_GONE")
+    @Slow("rule 6.2 under NETWORK_GONE; adds availability for clients that reach only some servers")
     void aClientIsCutFromSomeServers() throws Exception {
         load(3);
         int leader = three.leader();
@@ -224,38 +190,8 @@ class ZooKeeperFaultTest {
         awaitAllServed(System.nanoTime());
     }
 
-    /** The client's hold ends before the next holder's begins, and a later renewal reports the loss. */
-    @Test
-    @Slow("rules 6.2 and 6.8 under NETWORK_GONE")
-    void aClientIsCutFromAll() throws Exception {
-        load(2);
-        ProxiedClient cutOff = idle();
-        Hold held = cutOff.acquireEventually("lonely", LEASE);
-        Renewer renewer = new Renewer(cutOff, held);
-        ProxiedClient rival = idle();
-        for (int i = 0; i < 3; i++) {
-            cutOff.blackHole(i);
-        }
-        long cut = System.nanoTime();
-        Hold next = rival.acquireEventually("lonely", LEASE);
-        assertThat(ProxiedClient.held(held)).isFalse();
-        assertThat(next.token).isGreaterThan(held.token);
-        awaitAllServed(cut);
-        assertThat(rival.release(next)).isTrue();
-        renewer.stop();
-        cutOff.heal();
-        await().atMost(RECOVERY).until(() -> cutOff.renew(List.of(held)).contains(RenewalResult.ENDED));
-        await().atMost(RECOVERY).until(() -> cutOff.undo(held.claim));
-        Hold again = cutOff.acquireEventually("lonely", LEASE);
-        assertThat(again.token).isGreaterThan(next.token);
-        assertThat(cutOff.release(again)).isTrue();
-    }
-
     /** Renews one hold every third of its lease, and sooner after an unknown result, as the engine does. */
     private static final class Renewer {
-        volatile boolean ended;
-        /** How many nanoseconds before the deadline the end was reported; zero or less if the lease had run out. */
-        volatile long early;
         /** The start time of the last successful renewal. */
         volatile long renewed = System.nanoTime();
 
@@ -266,13 +202,10 @@ class ZooKeeperFaultTest {
             thread = new Thread(() -> {
                 while (!stop && ProxiedClient.held(hold)) {
                     long asked = System.nanoTime();
-                    long deadline = hold.until;
                     RenewalResult answer = client.renew(hold);
                     if (answer == RenewalResult.LIVE) {
                         renewed = asked;
                     } else if (answer == RenewalResult.ENDED) {
-                        early = deadline - System.nanoTime();
-                        ended = true;
                         return;
                     }
                     try {

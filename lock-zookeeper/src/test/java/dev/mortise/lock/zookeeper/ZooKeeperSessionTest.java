@@ -278,14 +278,15 @@ class ZooKeeperSessionTest {
 
     /** The acquire and its undo both arrive after the caller has given up. No node remains. */
     @Test
-    @Slow("rule 7.10 under REQUESTS_LATE")
+    @Slow("rule 7.10 under REQUESTS_LATE; adds that the undo is not acknowledged before it arrives")
     void acquireArrivesAfterItsCallerGaveUp() throws Exception {
         a.release(a.acquireEventually("warm", LEASE));
         proxy().requests(TcpProxy.Mode.HOLD);
         Claim claim = Holds.claim("a", LEASE);
         Stopwatch watch = Stopwatch.start();
         assertThatThrownBy(() -> a.backend.acquire(claim, Duration.ofMillis(500)))
-                .isInstanceOf(LockStoreException.class);
+                .isInstanceOf(LockStoreException.class)
+                .hasMessageContaining("127.0.0.1:" + proxy().port());
         watch.assertWithin(ProxiedClient.CALL_TIMEOUT.plusMillis(500));
         assertThat(a.undo(claim)).isFalse();
         proxy().heal();
@@ -298,56 +299,6 @@ class ZooKeeperSessionTest {
             assertThat(nodes(claim)).isEmpty();
             return System.nanoTime() - end > 0;
         });
-    }
-
-    /**
-     * With refused connections, a black hole or a frozen server, the call fails in time, names the server and leaves no
-     * node.
-     */
-    @Test
-    @Slow("rule 6.5 under SERVER_STOPPED and NETWORK_GONE")
-    void acquireEndsInTimeWithoutAResponse() throws Exception {
-        a.release(a.acquireEventually("warm", LEASE));
-        for (String how : List.of("refused", "black hole", "frozen")) {
-            switch (how) {
-                case "refused" -> a.refuse(0);
-                case "black hole" -> a.blackHole(0);
-                default -> server.signal("STOP");
-            }
-            Claim claim = Holds.claim("a", LEASE);
-            Stopwatch watch = Stopwatch.start();
-            try {
-                assertThatThrownBy(() -> a.backend.acquire(claim, Duration.ofMillis(500)))
-                        .as(how)
-                        .isInstanceOf(LockStoreException.class)
-                        .hasMessageContaining("127.0.0.1:" + proxy().port());
-                watch.assertWithin(ProxiedClient.CALL_TIMEOUT.plusMillis(500));
-            } finally {
-                server.signal("CONT");
-                a.heal();
-            }
-            a.undoUntilAcknowledged(claim);
-            nothingIsLeftOf(claim);
-        }
-        assertThat(a.release(a.acquireEventually("a", LEASE))).isTrue();
-    }
-
-    /** Connections break repeatedly. Both clients are served afterwards, and no node remains. */
-    @Test
-    @Slow("rules 6.2, 6.4 and 7.12 under CONNECTIONS_BROKEN")
-    void connectionsBreakAgainAndAgain() throws Exception {
-        a.work(List.of("x", "y"), SHORT);
-        b.work(List.of("x", "y"), SHORT);
-        Random random = new Random(1);
-        for (int i = 0; i < 40; i++) {
-            TimeUnit.MILLISECONDS.sleep(random.nextInt(150));
-            (random.nextBoolean() ? a : b).proxies.get(0).cut();
-        }
-        long healed = System.nanoTime();
-        await().atMost(LONGEST).until(() -> a.grantedSince(healed) && b.grantedSince(healed));
-        a.stopWorking();
-        b.stopWorking();
-        await().atMost(LONGEST).until(() -> Inspector.ofAll(inspector).isEmpty());
     }
 
     /**
