@@ -11,7 +11,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** {@code mortise run} on three members of etcd. */
-@Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian")
+@Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian; adds the two together")
 class EtcdOutliveTest extends OutliveContract {
     private final EtcdCluster cluster = new EtcdCluster(3);
 

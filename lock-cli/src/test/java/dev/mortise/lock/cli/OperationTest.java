@@ -27,7 +27,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 
 /** Logins, short leases, shutdown and outages, on every kind of server. */
 @Timeout(180)
-@Slow("OutageTest, ShutdownTest and rule 8.1 on each store's own errors; starts servers per test")
+@Slow("OutageTest, ShutdownTest and rule 8.1; adds logins, missing rights and each store's own errors")
 class OperationTest {
     @TempDir
     private Path folder;

@@ -10,7 +10,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** {@code mortise run} on PostgreSQL, by its default strategy: the advisory lock. */
-@Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian")
+@Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian; adds the two together")
 class PostgresOutliveTest extends OutliveContract {
     private final PostgresServer server = new PostgresServer();
 

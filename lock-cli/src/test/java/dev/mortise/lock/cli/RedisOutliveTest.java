@@ -7,7 +7,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** {@code mortise run} on one Redis. */
-@Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian")
+@Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian; adds the two together")
 class RedisOutliveTest extends OutliveContract {
     private final RedisServer server = new RedisServer("--appendonly", "yes", "--appendfsync", "always");
 

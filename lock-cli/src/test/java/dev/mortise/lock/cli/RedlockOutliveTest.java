@@ -15,7 +15,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** {@code mortise run} on a majority of five servers. */
-@Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian")
+@Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian; adds the two together")
 class RedlockOutliveTest extends OutliveContract {
     private final List<RedisServer> servers =
             Stream.generate(RedisServer::new).limit(5).collect(Collectors.toList());

@@ -9,7 +9,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** {@code mortise run} on one ZooKeeper. */
-@Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian")
+@Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian; adds the two together")
 class ZooKeeperOutliveTest extends OutliveContract {
     private final ZooKeeperServer server =
             new ZooKeeperServer("tickTime=200", "minSessionTimeout=400", "maxSessionTimeout=60000");

@@ -17,7 +17,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Tests a running cluster under load, with slow responses, a stopped member and a full database. */
-@Slow("rules 8.1 to 8.6")
+@Slow("rules 8.1 to 8.6; adds clients at a follower, late responses and a full database")
 class ClusterOperationTest {
     private static final String[] DEFAULTS = EtcdServer.DEFAULT_ELECTIONS.toArray(String[]::new);
 

@@ -27,7 +27,7 @@ class EarlyRevocationTest {
 
     /** A member revokes 16 leases at a time, and the first 16 requests of a former leader time out after 7 s. */
     @Test
-    @Slow("revokedLeaseKeepsOthersOut, and rule 6.2 under LEADER_STOPPED")
+    @Slow("revokedLeaseKeepsOthersOut, and rule 6.2 under LEADER_STOPPED; adds a former leader's late revocations")
     void pausedLeaderCausesNoSecondHolder() throws Exception {
         try (EtcdCluster cluster = new EtcdCluster(3, EtcdServer.DEFAULT_ELECTIONS.toArray(String[]::new));
                 Clients clients = new Clients()) {

@@ -671,7 +671,7 @@ class EtcdBackendTest {
 
     /** The call timeout bounds the whole call, including its retries and cleanup. */
     @Test
-    @Slow("rule 6.5 under SERVER_STOPPED")
+    @Slow("rule 6.5 under SERVER_STOPPED; adds holder(), and what each failure reports")
     void noCallOutlastsItsTimeoutWhileTheServerIsFrozen() throws Exception {
         try (EtcdStore own = new EtcdStore()) {
             Duration timeout = Duration.ofSeconds(2);

@@ -517,7 +517,7 @@ class EtcdConnectionFaultTest {
      * connections break or stall. The lock never has two holders, and every client is served.
      */
     @Test
-    @Slow("rules 6.2 and 6.4 under CONNECTIONS_BROKEN and REPLIES_LOST")
+    @Slow("rules 6.2 and 6.4 under CONNECTIONS_BROKEN and REPLIES_LOST; adds a queue that outgrows one watch")
     void manyClientsShareOneLockWhileConnectionsBreak() throws Exception {
         Duration lease = Duration.ofSeconds(2);
         List<ClientProxies> all = new ArrayList<>();

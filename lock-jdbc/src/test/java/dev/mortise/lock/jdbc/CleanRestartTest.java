@@ -31,7 +31,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** A clean shutdown sends other errors than the kill of rule 8.1. */
-@Slow("rule 8.1, with SERVER_KILLED")
+@Slow("rule 8.1, with SERVER_KILLED; adds the errors of a clean shutdown")
 class CleanRestartTest {
     @ParameterizedTest
     @ValueSource(strings = {"advisory", "table"})

@@ -116,7 +116,7 @@ class ConcurrencyTest {
      * two leases overlap, and tokens grow in the order of holding.
      */
     @Test
-    @Slow("rules 1.1 and 5.3")
+    @Slow("rules 1.1 and 5.3; adds hand-overs and releases by other clients that race with expiry")
     void historiesHaveNoOverlap() throws Exception {
         History history = new History();
         int least = TestStore.times(30, 100);

@@ -116,7 +116,7 @@ class PostgresCrashTest {
      * server executes late.
      */
     @Test
-    @Slow("rule 6.5 under SERVER_STOPPED")
+    @Slow("rule 6.5 under SERVER_STOPPED; adds holder(), and a renewal large enough to risk a blocked write")
     void stoppedServer() throws Exception {
         Duration limit = Duration.ofSeconds(2);
         try (PostgresStore store = new PostgresStore(server)) {

@@ -80,7 +80,7 @@ class SentinelTest {
 
     /** Runs several cases against one deployment with three sentinels. The last one kills the master. */
     @Test
-    @Slow("rules 6.3 and 6.4 under LEADER_KILLED")
+    @Slow("rules 6.3 and 6.4 under LEADER_KILLED; adds failing sentinels and the application's own client")
     void locksWorkThroughAFailover() throws Exception {
         try (RedisSentinels all = new RedisSentinels(3, null, null)) {
             try (LockBackend backend = all.connect()) {

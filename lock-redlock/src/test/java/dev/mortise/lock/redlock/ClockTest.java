@@ -109,7 +109,7 @@ class ClockTest {
      * and grow. A key that a step would prolong is cut to the longest lease, so the lock is soon granted again.
      */
     @Test
-    @Slow("rule 6.3 under CLOCK_FORWARD and CLOCK_BACK")
+    @Slow("rule 6.3 under CLOCK_FORWARD and CLOCK_BACK; adds that a prolonged key is cut to the longest lease")
     void tokensGrowWhileServerClocksStep() throws Exception {
         Optional<ClockShim> shim = ClockShim.compiled();
         List<ClockShim.Clock> clocks = new ArrayList<>();

@@ -30,7 +30,7 @@ class SessionLimitsTest {
     }
 
     @Test
-    @Slow("rule 8.1")
+    @Slow("rule 8.1; adds new clients with a long lease while a follower hangs")
     void newClientsWithALongLeaseAvoidAHungFollower() throws Exception {
         try (ZooKeeperCluster cluster = new ZooKeeperCluster(3)) {
             cluster.server((cluster.leader() + 1) % 3).signal("STOP");

@@ -587,7 +587,7 @@ class ZooKeeperBackendTest {
 
     /** Calls end in time while the server is frozen, and their requests are undone after it resumes. */
     @Test
-    @Slow("rule 6.5 under SERVER_STOPPED")
+    @Slow("rule 6.5 under SERVER_STOPPED; adds holder()")
     void callsEndInTimeWhenTheServerIsFrozen() throws Exception {
         Duration callTimeout = Duration.ofMillis(500);
         ZooKeeperServer server = quiet.server;
