@@ -10,6 +10,7 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.TestTier;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -50,7 +51,7 @@ class EtcdFaultTest {
     private static final Duration ELECTION = Duration.ofSeconds(1);
 
     /** Whether to run more rounds of each test. */
-    private static final boolean THOROUGH = Boolean.getBoolean("mortise.thorough");
+    private static final boolean THOROUGH = TestTier.THOROUGH.isIncluded();
 
     private static EtcdCluster cluster;
 

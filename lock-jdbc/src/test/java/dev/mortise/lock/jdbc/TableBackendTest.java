@@ -10,7 +10,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
 import dev.mortise.lock.spi.Attempt;
@@ -124,7 +124,7 @@ class TableBackendTest {
     /** A claim lasts for its whole lease, counted from since, and then expires. Rule 3.1 sets the upper bound. */
     @ParameterizedTest
     @ValueSource(longs = {100, 101, 250, 999})
-    @Slow("rules 3.1 and 3.2; adds leases that end only milliseconds early, as after rounding")
+    @RealTime
     void endsByItselfAndNotBefore(long millis) {
         Duration lease = Duration.ofMillis(millis);
         for (int i = 0; i < 3; i++) {

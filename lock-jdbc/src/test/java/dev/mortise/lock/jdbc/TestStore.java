@@ -3,6 +3,7 @@ package dev.mortise.lock.jdbc;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.TestTier;
 import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
 import dev.mortise.lock.jdbc.internal.sql.Dialect;
 import dev.mortise.lock.jdbc.internal.sql.LockTable;
@@ -109,9 +110,9 @@ abstract class TestStore implements AutoCloseable {
     static final Duration LEASE = Duration.ofSeconds(30);
     private static final AtomicLong OWNERS = new AtomicLong();
 
-    /** Returns the repeat count for a probabilistic test, which {@code -Dmortise.thorough=true} raises. */
+    /** Returns the repeat count for a probabilistic test, which the thorough tier raises. */
     static int times(int usual, int thorough) {
-        return Boolean.getBoolean("mortise.thorough") ? thorough : usual;
+        return TestTier.THOROUGH.isIncluded() ? thorough : usual;
     }
 
     private final List<AutoCloseable> open = Collections.synchronizedList(new ArrayList<>());

@@ -8,7 +8,6 @@ import dev.mortise.lock.ClockShim;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.RealTime;
-import dev.mortise.lock.Slow;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.redlock.internal.protocol.Node;
@@ -109,7 +108,6 @@ class ClockTest {
      * and grow. A key that a step would prolong is cut to the longest lease, so the lock is soon granted again.
      */
     @Test
-    @Slow("rule 6.3 under CLOCK_FORWARD and CLOCK_BACK; adds that a prolonged key is cut to the longest lease")
     void tokensGrowWhileServerClocksStep() throws Exception {
         Optional<ClockShim> shim = ClockShim.compiled();
         List<ClockShim.Clock> clocks = new ArrayList<>();

@@ -133,7 +133,6 @@ class ZooKeeperFaultTest {
      * Clients that reach only the partitioned leader get no grant or renewal, and their locks pass to other clients.
      */
     @Test
-    @Slow("rule 6.2 under LEADER_CUT_OFF; adds clients that reach only the partitioned leader")
     void theLeaderIsCutFromItsPeers() throws Exception {
         int server = three.leader();
         load(2);

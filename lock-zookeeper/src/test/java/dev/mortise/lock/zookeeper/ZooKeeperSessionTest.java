@@ -11,7 +11,6 @@ import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Loss;
 import dev.mortise.lock.RealTime;
-import dev.mortise.lock.Slow;
 import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.TestSeed;
 import dev.mortise.lock.spi.Attempt;
@@ -278,7 +277,6 @@ class ZooKeeperSessionTest {
 
     /** The acquire and its undo both arrive after the caller has given up. No node remains. */
     @Test
-    @Slow("rule 7.10 under REQUESTS_LATE; adds that the undo is not acknowledged before it arrives")
     void acquireArrivesAfterItsCallerGaveUp() throws Exception {
         a.release(a.acquireEventually("warm", LEASE));
         proxy().requests(TcpProxy.Mode.HOLD);

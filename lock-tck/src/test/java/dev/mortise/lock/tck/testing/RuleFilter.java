@@ -1,13 +1,13 @@
 package dev.mortise.lock.tck.testing;
 
-import dev.mortise.lock.tck.internal.rules.LostResponseRules;
 import dev.mortise.lock.TestTier;
-import java.util.Optional;
 import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.rules.LostResponseRules;
 import dev.mortise.lock.tck.internal.rules.Settings;
 import java.lang.reflect.Method;
 import java.nio.file.Files;
 import java.util.EnumSet;
+import java.util.Optional;
 import java.util.Set;
 import org.junit.platform.engine.FilterResult;
 import org.junit.platform.engine.TestDescriptor;
@@ -26,11 +26,15 @@ public final class RuleFilter implements PostDiscoveryFilter {
         }
         return FilterResult.includedIf(!(test.getSource().orElse(null) instanceof MethodSource source
                 && StoreTck.class.isAssignableFrom(source.getJavaClass())
-                && ruleOf(source.getJavaMethod()).filter(rule -> isLeftToCi(rule) || kitSkips(source.getJavaClass(), rule)).isPresent()));
+                && ruleOf(source.getJavaMethod())
+                        .filter(rule -> isLeftToCi(rule) || kitSkips(source.getJavaClass(), rule))
+                        .isPresent()));
     }
 
     static Optional<Rule> ruleOf(Method test) {
-        return Optional.of(test.getName()).filter(name -> name.startsWith("rule_")).map(name -> Rule.valueOf(name.replaceFirst("rule_(\\d+_\\d+)_.*", "R$1")));
+        return Optional.of(test.getName())
+                .filter(name -> name.startsWith("rule_"))
+                .map(name -> Rule.valueOf(name.replaceFirst("rule_(\\d+_\\d+)_.*", "R$1")));
     }
 
     /** These rules wait for timeouts and reconnects, which takes half of ZooKeeper's short run. */

@@ -36,7 +36,9 @@ public abstract class StoreTck extends LockTck {
     @Test
     final void omittedRulesCannotBeTested() {
         for (Method test : LockTck.class.getDeclaredMethods()) {
-            if (RuleFilter.ruleOf(test).filter(rule -> RuleFilter.kitSkips(getClass(), rule)).isPresent()) {
+            if (RuleFilter.ruleOf(test)
+                    .filter(rule -> RuleFilter.kitSkips(getClass(), rule))
+                    .isPresent()) {
                 assertThatThrownBy(() -> ReflectionSupport.invokeMethod(test, this), test.getName())
                         .isInstanceOf(TestAbortedException.class);
             }
