@@ -6,7 +6,7 @@ import dev.mortise.lock.tck.testing.StoreTck;
 /**
  * Checks the rules of {@code docs/spec.md} on three members, with clients on different members. The short run uses one.
  */
-class EtcdClusterTckTest extends StoreTck {
+class ThreeMembersTckTest extends StoreTck {
     @Override
     protected Store store() {
         return isShortRun() ? new EtcdStore() : EtcdStore.three();
