@@ -13,7 +13,9 @@ public final class Signals {
     private Signals() {}
 
     /** Implements {@link dev.mortise.lock.tck.Faults#signal}. */
-    public static void send(String name, long pid) {
+    public static void send(String signal, long pid) {
+        // A POSIX shell need not accept the prefix.
+        String name = signal.replaceFirst("(?i)^SIG", "");
         try {
             // Every shell has kill built in, but not every system has the program.
             int code = new ProcessBuilder("sh", "-c", "kill -s \"$0\" \"$1\"", name, String.valueOf(pid))
