@@ -162,7 +162,7 @@ final class Acquisition {
         long callTimeout = settings.context().callTimeout().toNanos();
         // No request may outlast the patience plus one call timeout.
         Deadline deadline = end.plus(callTimeout).part(callTimeout);
-        List<String> scriptKeys = acquireKeys(keys, claim.owner());
+        List<String> scriptKeys = keys.forGrant(claim.owner());
         List<String> arguments = acquireArguments(claim.owner(), lease, queueEntry);
         try {
             Response response = settings.replicas() == 0
@@ -231,7 +231,7 @@ final class Acquisition {
                                     List.of(
                                             release.request(keys, claim.owner()),
                                             Script.ACQUIRE.run(
-                                                    acquireKeys(keys, next.owner()),
+                                                    keys.forGrant(next.owner()),
                                                     acquireArguments(next.owner(), lease, null))));
                             // Handle the acquire first, so that a failed release cannot hide a grant.
                             if (both.get(1) instanceof Long && both.get(0) instanceof Long given && given < 0) {
@@ -270,7 +270,7 @@ final class Acquisition {
             Object response = connection.run(
                     wait,
                     Script.ADOPT,
-                    List.of(keys.lock(), keys.fence(), keys.released(heir.owner())),
+                    keys.forGrant(heir.owner()),
                     List.of(
                             held.owner(),
                             String.valueOf(held.token()),
@@ -286,10 +286,6 @@ final class Acquisition {
             replication.require(connection, wait, keys, heir, "the hand-over");
             return Optional.of(grant);
         });
-    }
-
-    private static List<String> acquireKeys(StoredLayout keys, String owner) {
-        return List.of(keys.lock(), keys.fence(), keys.released(owner));
     }
 
     /**

@@ -27,7 +27,7 @@ import java.util.function.Consumer;
  * The backend for a single Redis server, Sentinel or Cluster. A claim is a key with an owner and a token, which expires
  * by the server's clock. Each operation is one atomic script.
  *
- * <p>Tokens need no permanent counter: a new one exceeds the last token of the past day, and is at least the server's
+ * <p>Tokens need no permanent counter: a new one exceeds the last token of its hash slot, and is at least the server's
  * clock in microseconds.
  *
  * <p>An acquire that arrives after its release finds the owner's released key and takes nothing.
@@ -37,7 +37,7 @@ final class RedisBackend implements LockBackend {
     static final Guarantees GUARANTEES = Guarantees.builder(Consistency.BEST_EFFORT)
             // A restart loses unsaved writes, a failover loses unreplicated ones, and a clock step ends leases early.
             .exclusionSurvives(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS)
-            // A token repeats only if the fence key is lost and the clock is also set back.
+            // A token repeats only if the slot's last one is lost and the clock is also set back.
             .tokensSurvive(
                     StoreEvent.RELEASE_AND_EXPIRY,
                     StoreEvent.CLIENT_CRASH,

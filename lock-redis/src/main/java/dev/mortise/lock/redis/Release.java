@@ -51,7 +51,7 @@ final class Release {
                             settings.slot(keys),
                             wait,
                             Script.RELEASE,
-                            releaseKeys(keys, claim.owner()),
+                            keys.forGrant(claim.owner()),
                             releaseArguments(keys, claim.owner()))
                     .value();
             if (!(response instanceof Long || response instanceof byte[])) {
@@ -87,7 +87,7 @@ final class Release {
 
     /** Returns the script's reply: a number, or an error text. */
     Object send(TimedConnection connection, Deadline wait, StoredLayout keys, String owner) {
-        Object result = connection.run(wait, Script.RELEASE, releaseKeys(keys, owner), releaseArguments(keys, owner));
+        Object result = connection.run(wait, Script.RELEASE, keys.forGrant(owner), releaseArguments(keys, owner));
         return result instanceof byte[] ? result : (Long) result;
     }
 
@@ -111,11 +111,7 @@ final class Release {
 
     /** Builds the release as one command of a pipeline. */
     CommandArguments request(StoredLayout keys, String owner) {
-        return Script.RELEASE.run(releaseKeys(keys, owner), releaseArguments(keys, owner));
-    }
-
-    private static List<String> releaseKeys(StoredLayout keys, String owner) {
-        return List.of(keys.lock(), keys.released(owner), keys.fence());
+        return Script.RELEASE.run(keys.forGrant(owner), releaseArguments(keys, owner));
     }
 
     private List<String> releaseArguments(StoredLayout keys, String owner) {

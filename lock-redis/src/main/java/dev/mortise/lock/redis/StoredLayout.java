@@ -2,13 +2,15 @@ package dev.mortise.lock.redis;
 
 import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.internal.NameEncoding;
+import java.util.List;
 import java.util.Optional;
 import java.util.regex.Pattern;
+import redis.clients.jedis.Protocol;
 import redis.clients.jedis.util.JedisClusterCRC16;
 
 /**
- * The keys and the channel of one lock name. They all have the same hash tag (the part in braces), so a Cluster keeps
- * them on one server.
+ * The keys and the channel of one lock name. Their hash tags (the part in braces) all fall into one slot, so a Cluster
+ * keeps them on one server.
  */
 final class StoredLayout {
     /** The default prefix of all keys and channels. */
@@ -16,17 +18,33 @@ final class StoredLayout {
 
     private static final Pattern PREFIXES = Pattern.compile("[A-Za-z0-9._:/-]{1,64}");
 
+    /** For each hash slot, the smallest positive number whose decimal digits fall into it. */
+    private static final int[] SLOT_TAGS = slotTags();
+
+    private final String prefix;
     private final String shown;
     private final String stem;
 
-    private StoredLayout(String shown, String stem) {
+    private StoredLayout(String prefix, String shown) {
+        this.prefix = prefix;
         this.shown = shown;
-        this.stem = stem;
+        stem = prefix + ":{" + shown + "}:";
+    }
+
+    private static int[] slotTags() {
+        int[] tags = new int[Protocol.CLUSTER_HASHSLOTS];
+        for (int tag = 1, missing = tags.length; missing > 0; tag++) {
+            int slot = JedisClusterCRC16.getSlot(Integer.toString(tag));
+            if (tags[slot] == 0) {
+                tags[slot] = tag;
+                missing--;
+            }
+        }
+        return tags;
     }
 
     static StoredLayout of(String prefix, String name) {
-        String encoded = encode(name);
-        return new StoredLayout(encoded, prefix + ":{" + encoded + "}:");
+        return new StoredLayout(prefix, encode(name));
     }
 
     /**
@@ -74,7 +92,17 @@ final class StoredLayout {
         return stem + "lock";
     }
 
-    /** The fence key. It holds {@code format:token} of the last grant, and expires a day after that grant. */
+    /** The keys of the scripts that can grant the lock, in the order of {@code token.lua}. */
+    List<String> forGrant(String owner) {
+        return List.of(lock(), fence(), released(owner), slotToken());
+    }
+
+    /** Holds {@code format:token} of the last grant in the name's hash slot, and expires a day after that grant. */
+    String slotToken() {
+        return prefix + ":{" + SLOT_TAGS[slot()] + "}:token";
+    }
+
+    /** The key in which clients of layout 1 keep {@code format:token} of the name's last grant. */
     String fence() {
         return stem + "fence";
     }

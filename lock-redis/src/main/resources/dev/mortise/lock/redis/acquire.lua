@@ -1,7 +1,6 @@
 -- Takes a free lock, or restarts the lease if this owner already holds it. Otherwise it can add the owner to the queue.
 -- The lock's value is "1:LEASE:TOKEN:OWNER", followed by a line "OWNER CLIENT:REQUEST:LEASE:SINCE" for each waiter.
 --
--- KEYS  1 the lock, 2 its fence, 3 the owner's released key
 -- ARGV  1 the owner, 2 the lease in milliseconds
 --       3 the lease plus 1, because the server counts from the start of the current millisecond
 --       4 optional: "CLIENT:REQUEST" to join the queue, or '' to leave it
@@ -10,7 +9,7 @@
 --          a number: another owner holds the lock for this many more milliseconds; negated if the queue is full
 --          {'released'}: the owner was already released, so this request is too late
 --          {'format', value}: a stored value has an unknown format
-local known = redis.call('MGET', KEYS[1], KEYS[2], KEYS[3])
+local known = redis.call('MGET', KEYS[1], KEYS[2], KEYS[3], KEYS[4])
 local held = known[1]
 if held then
   local lease, token, owner, line = string.match(held, '^1:(%d+):(%d+):([^\n]+)(.*)$')
@@ -26,11 +25,7 @@ if held then
       end
       local place = ''
       if ARGV[4] ~= '' then
-        local since = '0'
-        if ARGV[5] then
-          local time = redis.call('TIME')
-          since = time[1] .. string.sub('00000' .. time[2], -6)
-        end
+        local since = ARGV[5] and clock() or '0'
         place = '\n' .. ARGV[1] .. ' ' .. ARGV[4] .. ':' .. ARGV[2] .. ':' .. since
       end
       -- A waiter that is already queued keeps its position.
@@ -59,25 +54,11 @@ end
 if known[3] then
   return {'released'}
 end
--- A token is at least the clock, so that tokens grow even if the fence is lost or old. It is built as text, because Lua
--- would format the number as 1.79599e+15.
-local time = redis.call('TIME')
-local token = time[1] .. string.sub('00000' .. time[2], -6)
-local fence = known[2]
-if not fence then
-  -- MGET returns nil for a key of another type. GET raises the error.
-  redis.call('GET', KEYS[2])
-elseif #fence ~= #token + 2 or fence >= '1:' .. token then
-  -- The fence is not below the clock, or it has an unknown format.
-  local last = tonumber(string.match(fence, '^1:(%d+)$'))
-  -- Lua's numbers are exact only below 2^53.
-  if not last or last >= 9007199254740991 then
-    return {'format', fence}
-  end
-  token = string.format('%.0f', math.max(last + 1, tonumber(token)))
+-- Record the token first, so that none is granted unrecorded if the server refuses a write.
+local token, unknown = newToken(clock(), known[2], known[4])
+if not token then
+  return {'format', unknown}
 end
--- Write the fence first, so that no token is granted without it if the server refuses a write.
-redis.call('SET', KEYS[2], '1:' .. token, 'PX', '86400000')
 if not redis.call('SET', KEYS[1], '1:' .. ARGV[2] .. ':' .. token .. ':' .. ARGV[1], 'PX', ARGV[3], 'NX') then
   -- The key exists with another type, for which MGET returned nil. GET raises the error.
   redis.call('GET', KEYS[1])

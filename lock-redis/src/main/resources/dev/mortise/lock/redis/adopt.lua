@@ -1,6 +1,6 @@
 -- Replaces a live claim with the heir's, under a new token. A repeated call restarts the lease and keeps that token.
 --
--- KEYS  1 the lock, 2 its fence, 3 the heir's released key
+-- KEYS  3 is the heir's released key
 -- ARGV  1 the current owner, 2 its token, 3 the heir, 4 the heir's lease in milliseconds, 5 the release channel
 -- Returns  the heir's token as text: adopted
 --          {'none'}: the claim has ended, or the heir was already released
@@ -17,17 +17,11 @@ if owner ~= ARGV[3] then
   if owner ~= ARGV[1] or token ~= ARGV[2] or redis.call('GET', KEYS[3]) then
     return {'none'}
   end
-  local fence = redis.call('GET', KEYS[2])
-  local last = tonumber(token)
-  if fence then
-    last = tonumber(string.match(fence, '^1:(%d+)$'))
-    if not last or last >= 9007199254740991 then
-      return {'format', fence}
-    end
+  local unknown
+  token, unknown = newToken(clock(), redis.call('GET', KEYS[2]), redis.call('GET', KEYS[4]), '1:' .. token)
+  if not token then
+    return {'format', unknown}
   end
-  local time = redis.call('TIME')
-  token = string.format('%.0f', math.max(last + 1, tonumber(token) + 1, time[1] * 1000000 + time[2]))
-  redis.call('SET', KEYS[2], '1:' .. token, 'PX', '86400000')
 end
 redis.call('SET', KEYS[1], '1:' .. ARGV[4] .. ':' .. token .. ':' .. ARGV[3] .. line, 'PX', ARGV[4] + 1)
 if line ~= '' and tonumber(ARGV[4]) < tonumber(lease) then

@@ -1,7 +1,6 @@
 -- Ends this owner's claim, whether it holds the lock or is queued. Passes the lock to the first waiter if possible, and
 -- otherwise frees it and notifies all waiters.
 --
--- KEYS  1 the lock, 2 the owner's released key, 3 the fence
 -- ARGV  1 the owner, 2 the release channel
 --       3 optional: if present, an acquire of this owner may still be in flight, even if the owner holds the lock
 -- Returns  0: the owner did not hold the lock
@@ -17,7 +16,7 @@ local live = owner == ARGV[1]
 if not live or ARGV[3] then
   -- The released key stops an acquire that is still in flight. If the server is out of memory, the release must fail
   -- here, because there may be memory again when the acquire arrives. The caller retries.
-  redis.call('SET', KEYS[2], '1', 'PX', '600000')
+  redis.call('SET', KEYS[3], '1', 'PX', '600000')
 end
 if not live then
   local first, last = string.find(line or '', '\n' .. ARGV[1] .. ' ', 1, true)
@@ -34,20 +33,23 @@ end
 local next, client, question, lease, since, others = string.match(line, '^\n([^ ]+) (%x+):(%d+):(%d+):(%d+)(.*)$')
 if next and since ~= '0' then
   local before, last = string.match(held, '^1:(%d+):(%d+)')
-  local time = redis.call('TIME')
-  local token = time[1] .. string.sub('00000' .. time[2], -6)
-  local age = token - since
-  last = tonumber(last)
+  local now = clock()
+  local age = now - since
   -- Hand off only if the waiter's last request is recent. Its lease counts from that request, and its process may have
   -- been paused since. Otherwise it is notified below, and retries.
-  if age >= 0 and age <= math.min(1000000, lease * 100) and last < 9007199254740990 then
-    if last >= tonumber(token) then
-      token = string.format('%.0f', last + 1)
-    end
+  if age >= 0 and age <= math.min(1000000, lease * 100) then
     local channel = string.match(KEYS[1], '^[^{]*') .. 'to:' .. client
     -- Count the subscribers first. The result of PUBLISH comes too late, and omits subscribers at replicas.
     local heard = redis.pcall('PUBSUB', 'NUMSUB', channel)
-    if not heard['err'] and heard[2] > 0 and not redis.pcall('SET', KEYS[3], '1:' .. token, 'PX', '86400000')['err'] then
+    local recorded, token
+    if not heard['err'] and heard[2] > 0 then
+      -- The lock is released even if a full server refuses the token.
+      recorded, token = pcall(function()
+        local known = redis.call('MGET', KEYS[2], KEYS[4])
+        return newToken(now, known[1], known[2], '1:' .. last)
+      end)
+    end
+    if recorded and token then
       redis.call('SET', KEYS[1], '1:' .. lease .. ':' .. token .. ':' .. next .. others, 'PX', lease + 1)
       if type(redis.pcall('PUBLISH', channel, question .. ' ' .. token .. ' ' .. next)) == 'number' then
         if others ~= '' and tonumber(lease) < tonumber(before) then

@@ -149,7 +149,7 @@ class ScriptsTest {
     @Test
     void everyKeyExpires() throws InterruptedException {
         Grant grant = acquire(claim("{a}b%ä"));
-        assertThat(ttl(keys("{a}b%ä").fence())).isBetween(86_000_000L, 86_400_000L);
+        assertThat(ttl(keys("{a}b%ä").slotToken())).isBetween(86_000_000L, 86_400_000L);
         Claim never = claim("{a}b%ä");
         assertThat(backend.release(never)).isFalse();
         Grant heir = backend.adopt(grant, claim("{a}b%ä")).orElseThrow();
@@ -157,9 +157,9 @@ class ScriptsTest {
         @SuppressWarnings("unchecked")
         List<String> all = (List<String>) store.server.ask("KEYS", "*");
         StoredLayout keys = keys("{a}b%ä");
-        assertThat(all).containsExactlyInAnyOrder(keys.lock(), keys.fence(), keys.released(never.owner()));
+        assertThat(all).containsExactlyInAnyOrder(keys.lock(), keys.slotToken(), keys.released(never.owner()));
         assertThat(ttl(keys.lock())).isBetween(1L, 30_001L);
-        assertThat(ttl(keys.fence())).isBetween(86_000_000L, 86_400_000L);
+        assertThat(ttl(keys.slotToken())).isBetween(86_000_000L, 86_400_000L);
         assertThat(ttl(keys.released(never.owner()))).isBetween(1L, 600_000L);
         assertThat(keys.lock()).isEqualTo("mortise:{%7Ba%7Db%25%C3%A4}:lock");
     }
@@ -183,7 +183,7 @@ class ScriptsTest {
         }
         store.server.ask("DEL", keys("b").lock());
         for (String other : List.of("2:17", "17", "1:9007199254740991")) {
-            store.server.ask("SET", keys("b").fence(), other);
+            store.server.ask("SET", keys("b").slotToken(), other);
             assertThatThrownBy(() -> backend.acquire(claim("b"), Duration.ZERO))
                     .hasMessageContaining("not in format 1");
             assertThat(store.server.ask("EXISTS", keys("b").lock())).isEqualTo(0L);
@@ -196,7 +196,7 @@ class ScriptsTest {
         Grant damaged = acquire(claim("hurt"));
         store.server.ask("DEL", keys("hurt").lock());
         store.server.ask("LPUSH", keys("hurt").lock(), "x");
-        store.server.ask("LPUSH", keys("fenced").fence(), "x");
+        store.server.ask("LPUSH", keys("fenced").slotToken(), "x");
         assertThatThrownBy(() -> backend.acquire(claim("hurt"), Duration.ZERO))
                 .hasMessageContaining("choose another prefix");
         assertThatThrownBy(() -> backend.acquire(claim("fenced"), Duration.ZERO))
@@ -243,11 +243,11 @@ class ScriptsTest {
         assertThat(backend.renew(List.of(grant)).live()).hasSize(1);
     }
 
-    /** A fence that is ahead of the server's clock imitates a clock that was set back. */
+    /** A token that is ahead of the server's clock imitates a clock that was set back. */
     @Test
     void tokensGrowWhenTheClockGoesBack() throws InterruptedException {
         long ahead = 4_102_444_800_000_000L;
-        store.server.ask("SET", keys("a").fence(), "1:" + ahead, "PX", "86400000");
+        store.server.ask("SET", keys("a").slotToken(), "1:" + ahead, "PX", "86400000");
         long last = ahead;
         for (int i = 0; i < 20; i++) {
             Grant grant = acquire(claim("a"));
@@ -270,13 +270,13 @@ class ScriptsTest {
         }
     }
 
-    /** An heir's token grows even if the fence is lost, because the lock key has the holder's token. */
+    /** An heir's token grows even if the slot's token is lost, because the lock key has the holder's token. */
     @Test
-    void adoptGrowsWithoutTheFence() throws InterruptedException {
+    void adoptGrowsWithoutTheSlotToken() throws InterruptedException {
         long ahead = 4_102_444_800_000_000L;
-        store.server.ask("SET", keys("a").fence(), "1:" + ahead, "PX", "86400000");
+        store.server.ask("SET", keys("a").slotToken(), "1:" + ahead, "PX", "86400000");
         Grant grant = acquire(claim("a"));
-        store.server.ask("DEL", keys("a").fence());
+        store.server.ask("DEL", keys("a").slotToken(), keys("a").fence());
         assertThat(backend.adopt(grant, claim("a")).orElseThrow().token()).isGreaterThan(grant.token());
     }
 
@@ -343,7 +343,7 @@ class ScriptsTest {
             String tag = keys.lock()
                     .substring(keys.lock().indexOf('{') + 1, keys.lock().indexOf('}'));
             assertThat(tag).isNotEmpty();
-            for (String key : List.of(keys.lock(), keys.fence(), keys.released("o{x}"), keys.channel())) {
+            for (String key : List.of(keys.lock(), keys.slotToken(), keys.released("o{x}"), keys.channel())) {
                 assertThat(redis.clients.jedis.util.JedisClusterCRC16.getSlot(key))
                         .isEqualTo(keys.slot());
                 assertThat(key).matches("[!-~]+");

@@ -124,7 +124,7 @@ class SurvivalTest {
             Grant first = acquire(before);
             before.release(first.claim());
             await().until(() ->
-                    replica.ask("GET", StoredLayout.of(StoredLayout.PREFIX, "a").fence()) != null);
+                    replica.ask("GET", StoredLayout.of(StoredLayout.PREFIX, "a").slotToken()) != null);
             // The replica receives no further writes.
             replication.replies(TcpProxy.Mode.DROP);
             Grant second = acquire(before);

@@ -502,14 +502,28 @@ class WaitingTest {
         Future<Attempt> wait = wait("a", LONG);
         await().pollInterval(Duration.ofMillis(1)).until(() -> queue("a").size() == 1);
         assertThat(commandsOf(() -> holder.release(held.claim())))
-                .isEqualTo(Map.of("evalsha", 1L, "get", 1L, "time", 1L, "pubsub|numsub", 1L, "set", 2L, "publish", 1L));
+                .isEqualTo(Map.of(
+                        "evalsha",
+                        1L,
+                        "get",
+                        1L,
+                        "mget",
+                        1L,
+                        "time",
+                        1L,
+                        "pubsub|numsub",
+                        1L,
+                        "set",
+                        2L,
+                        "publish",
+                        1L));
         Grant next = granted(wait);
         assertThat(tries()).isEqualTo(1);
         assertThat(next.token()).isGreaterThan(held.token());
         assertThat(next.since()).isBetween(requested, System.nanoTime());
         assertThat(store.server.ask("GET", key("a"))).isEqualTo("1:30000:" + next.token() + ":" + next.owner());
         assertThat(store.server.ask(
-                        "GET", StoredLayout.of(StoredLayout.PREFIX, "a").fence()))
+                        "GET", StoredLayout.of(StoredLayout.PREFIX, "a").slotToken()))
                 .isEqualTo("1:" + next.token());
         assertThat((Long) store.server.ask("PTTL", key("a"))).isBetween(25_000L, 30_001L);
         assertThat(waiter.renew(List.of(next)).live()).hasSize(1);

@@ -5,6 +5,8 @@ import java.util.List;
 import java.util.Locale;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import redis.clients.jedis.CommandArguments;
 import redis.clients.jedis.Protocol;
 
@@ -13,12 +15,12 @@ import redis.clients.jedis.Protocol;
  * results.
  */
 public enum Script {
-    ACQUIRE,
-    RENEW,
-    RELEASE,
-    ADOPT,
-    ADVANCE,
-    HOLDER;
+    ACQUIRE("token", "acquire"),
+    RENEW("renew"),
+    RELEASE("token", "release"),
+    ADOPT("token", "adopt"),
+    ADVANCE("advance"),
+    HOLDER("holder");
 
     private static final Pattern LINE = Pattern.compile("user_script:([1-9]\\d{0,5})");
     private static final Pattern COMMAND = Pattern.compile("redis\\.p?call\\('([A-Z]+)'");
@@ -26,8 +28,10 @@ public enum Script {
     private final String text;
     private final String digest;
 
-    Script() {
-        text = LuaScripts.read(Script.class, "/dev/mortise/lock/redis/" + name().toLowerCase(Locale.ROOT));
+    Script(String... parts) {
+        text = Stream.of(parts)
+                .map(part -> LuaScripts.read(Script.class, "/dev/mortise/lock/redis/" + part))
+                .collect(Collectors.joining());
         digest = LuaScripts.digest(text);
     }
 
