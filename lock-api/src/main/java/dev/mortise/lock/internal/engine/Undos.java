@@ -23,6 +23,8 @@ import org.jspecify.annotations.Nullable;
 final class Undos {
     private static final Logger LOG = System.getLogger("dev.mortise.lock");
 
+    private static final long FIRST_REPEAT = Duration.ofSeconds(1).toNanos();
+
     private final EngineContext context;
     private final Set<Undo> undos = new LinkedHashSet<>();
     private @Nullable CompletableFuture<Void> allDone;
@@ -38,7 +40,11 @@ final class Undos {
     private static final class Undo {
         final Claim claim;
         final long token;
-        boolean again;
+        final boolean again;
+
+        /** The sum of the delays before the repeats so far. */
+        long waited;
+
         long giveUp;
         int failures;
 
@@ -63,8 +69,8 @@ final class Undos {
     /**
      * Starts releasing a claim.
      *
-     * @param again whether to release it once more a lease later, because an acquire without a response may reach the
-     *     store after the first release
+     * @param again whether to repeat the release after 1, 2, 4 and more seconds, and last after one lease, because an
+     *     acquire without a response may reach the store after the first release
      */
     void add(Claim claim, long token, boolean again) {
         Undo undo = new Undo(claim, token, again, context.now() + context.expiryBound(claim));
@@ -148,12 +154,13 @@ final class Undos {
         long now = context.now();
         if (error == null) {
             lastAcknowledged = now;
-            if (undo.again && !context.isClosed()) {
-                undo.again = false;
+            long rest = Nanos.of(undo.claim.lease()) - undo.waited;
+            if (undo.again && rest > 0 && !context.isClosed()) {
+                long delay = Math.min(rest, Math.max(FIRST_REPEAT, undo.waited));
+                undo.waited += delay;
                 undo.failures = 0;
-                long lease = Nanos.of(undo.claim.lease());
-                undo.giveUp = now + lease + context.expiryBound(undo.claim);
-                context.alarms().at(now + lease, () -> send(undo));
+                undo.giveUp = now + rest + context.expiryBound(undo.claim);
+                context.alarms().at(now + delay, () -> send(undo));
             } else {
                 forget(undo);
             }

@@ -400,7 +400,7 @@ class EngineTest {
         assertThat(store.holder("n")).isEmpty();
     }
 
-    /** An acquire that reaches the store after its undo is undone again, a lease later. */
+    /** An acquire that reaches the store after its undo is undone again. */
     @Test
     void requestThatArrivesAfterItsUndo() {
         a.fates.add(Fate.REQUEST_LATE);
@@ -412,6 +412,21 @@ class EngineTest {
         assertThat(store.holder("n")).as("before it would have ended by itself").isEmpty();
         advance(1_000);
         assertThat(a.engine.contents()).isEqualTo(EMPTY);
+    }
+
+    @Test
+    void lateRequestBlocksItsNameForAboutAsLongAsItWasLate() throws InterruptedException {
+        Duration lease = Duration.ofMinutes(10);
+        for (long late : List.of(900L, 2_100L, 45_000L, 400_000L)) {
+            Claim claim = Claim.of("n", "late-" + late, lease);
+            a.engine.undo(claim);
+            advance(late);
+            assertThat(store.acquire(claim, Duration.ZERO).grant()).isPresent();
+            advance(late);
+            assertThat(store.holder("n")).isEmpty();
+            world.advance(lease);
+            assertThat(a.engine.contents()).isEqualTo(EMPTY);
+        }
     }
 
     @Test
