@@ -55,7 +55,7 @@ public final class Permits {
     private Optional<Lease> scanOnce() throws InterruptedException {
         if (gate.isClosed()
                 && locks.names().stream()
-                                .filter(name -> inspection.claim(name).isEmpty())
+                                .filter(name -> inspection.hint(name).isEmpty())
                                 .limit(2)
                                 .count()
                         < 2) {

@@ -91,7 +91,7 @@ final class RedisNode implements Node {
         proposing.computeIfPresent(owner, (o, still) -> false);
         return call(
                 Script.RELEASE,
-                List.of(StoredLayout.META, StoredLayout.lock(name)),
+                List.of(StoredLayout.META, StoredLayout.lock(name), StoredLayout.fence(name)),
                 List.of(owner, String.valueOf(upTo)),
                 () -> true,
                 a -> number(a, 2) == 1);
@@ -213,13 +213,13 @@ final class RedisNode implements Node {
     }
 
     @Override
-    public CompletableFuture<Optional<Look>> look(String name) {
+    public CompletableFuture<Seen> look(String name) {
         return call(
                 Script.LOOK,
                 List.of(StoredLayout.META, StoredLayout.lock(name)),
                 List.of(),
                 () -> true,
-                a -> look(a, 2));
+                a -> new Seen(look(a, 2), number(a, 4) == 1));
     }
 
     /** Decodes "OWNER TOKEN" and the remaining milliseconds that follow it. */

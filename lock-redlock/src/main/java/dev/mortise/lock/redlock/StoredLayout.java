@@ -18,7 +18,7 @@ final class StoredLayout {
         return META + ":lock:" + encode(name);
     }
 
-    /** Holds the largest token accepted for the name. */
+    /** Holds a regain's ballot, or the name's largest token while clients of an older layout run. */
     static String fence(String name) {
         return META + ":fence:" + encode(name);
     }

@@ -1,11 +1,14 @@
--- Precedes every script except release.lua. This is layout 2; layout 1 lacks gen, genAt, from, list and was.
+-- Precedes every script except release.lua. This is layout 3. Layout 2 lacks base and the groups; layout 1 also lacks gen,
+-- genAt, from, list and was. Clients of those layouts are called older clients here.
 -- Times are in microseconds by the server's clock.
 --
 --   mortise:redlock               a hash with the server's state
 --     run    the run id of the server process for which the tokens and the keys are valid
 --     high   the largest token accepted for any name
---     past   the value of high at pastAt, at most half a day ago; it replaces fences that have expired
---     pastAt when past was copied from high
+--     "group N"  the largest token accepted for the names that hash to N, of 1,024 groups
+--     base   at least every token that was accepted without its group, unless pastAt is set
+--     past   at least every token of a name without a fence key; older clients read it in place of base and the groups
+--     pastAt 0, or when an older client copied high to past, which its first proposal does
 --     floor  the server accepts only larger tokens
 --     ready  when the server starts to vote
 --     terms  the deployment's "FORMAT ATTEMPT-MS LONGEST-LEASE-MS"
@@ -20,7 +23,7 @@
 --     mark   the loss id
 --     markAt when the loss id was created
 --   mortise:redlock:lock:NAME     "OWNER TOKEN"; expires with the lease
---   mortise:redlock:fence:NAME    the largest token accepted for the name; expires a day later
+--   mortise:redlock:fence:NAME    replaces the name's group for a day; written by a regain, and while pastAt is set
 --
 -- KEYS[1] is the hash, and ARGV[1] is the request id. Every result starts with the request id and the run id.
 --
@@ -54,4 +57,16 @@ end
 -- restart, and the lock may have been granted to others since.
 local function counts(key, fenceKey, floor)
   return tonumber(string.match(key, ' (%d+)$')) > floor or tonumber(call('GET', fenceKey) or '0') > floor
+end
+
+local function groupField(fenceKey)
+  return 'group ' .. tonumber(string.sub(redis.sha1hex(fenceKey), 1, 3), 16) % 1024
+end
+
+-- Returns the fence of the names in a group that have no fence key. Values above past are from before a loss of state.
+local function sharedFence(past, pastAt, base, group)
+  if pastAt ~= '0' then
+    return tonumber(past)
+  end
+  return math.min(math.max(base or 0, group or 0), past)
 end

@@ -26,7 +26,6 @@ elseif ARGV[5] == 'AFTER_CHANGE' then
   ready = now + longest
   changed = now
 end
--- A pastAt of 0 makes the next proposal set past.
 call('HSET', KEYS[1], 'run', run, 'mrun', '', 'high', ARGV[3], 'floor', ARGV[3], 'past', ARGV[3], 'pastAt', '0',
   'ready', text(ready), 'genAt', text(changed))
 return {ARGV[1], run, 1}

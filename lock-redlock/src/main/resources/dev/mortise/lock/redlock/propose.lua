@@ -4,7 +4,8 @@
 -- ARGV  2 owner, 3 token, 4 lease in ms, 5 '1' if a key of this owner is from an earlier round of the same attempt,
 --       6 how far ahead of the clock the token may be in microseconds, 7 terms
 -- Returns  request id, run id, and the fields of Node.Vote: answer, fence, remaining ms, detail, generation
-local m = call('HMGET', KEYS[1], 'run', 'high', 'floor', 'ready', 'terms', 'past', 'pastAt', 'gen')
+local group = groupField(KEYS[3])
+local m = call('HMGET', KEYS[1], 'run', 'high', 'floor', 'ready', 'terms', 'past', 'pastAt', 'gen', 'base', group)
 local gen = m[8] or '0'
 if m[1] ~= run then
   return {ARGV[1], run, 'NO_MEMORY', '0', 0, mark(), '0'}
@@ -14,16 +15,20 @@ if m[5] ~= ARGV[7] or tonumber(ARGV[4]) > longest then
   return {ARGV[1], run, 'OTHER_TERMS', '0', 0, m[5], gen}
 end
 
--- A name without a fence has had no token for a day, so "past" is large enough to replace it. Using "high" would refuse a
--- proposal that tokens of other names have overtaken in transit.
-local past = m[6]
-if not past or now < tonumber(m[7]) or now - m[7] > 43200000000 then
-  past = m[2]
-  call('HSET', KEYS[1], 'past', past, 'pastAt', text(now))
+-- For a second after an older client's proposal, tokens go to fence keys and "past" stands still. Otherwise the tokens of
+-- other names could overtake every one of that client's rounds.
+local past, pastAt, base = m[6], m[7], m[9]
+if not past or (pastAt ~= '0' and math.abs(now - pastAt) > 1000000) then
+  past, pastAt, base = m[2], '0', m[2]
+  call('HSET', KEYS[1], 'past', past, 'pastAt', pastAt, 'base', base)
 end
-local fence = call('GET', KEYS[3]) or past
-if tonumber(m[3]) > tonumber(fence) then
-  fence = m[3]
+local shared = sharedFence(past, pastAt, base, m[10])
+local own = call('GET', KEYS[3])
+local fence = text(math.max(own or shared, m[3]))
+
+local function record(token)
+  call('HSET', KEYS[1], 'high', text(math.max(token, m[2])), 'past', text(math.max(token, past)),
+    group, text(math.max(token, shared)))
 end
 
 local wait = tonumber(m[4]) - now
@@ -51,12 +56,7 @@ if key then
   -- A key that counts as a vote must also count for the floors of joining servers, so it raises "high".
   if counts(key, KEYS[3], tonumber(m[3])) and (ARGV[5] ~= '1' or token == ARGV[3]) then
     call('PEXPIRE', KEYS[2], ARGV[4])
-    if tonumber(token) > tonumber(m[2]) then
-      call('HSET', KEYS[1], 'high', token)
-    end
-    if tonumber(token) > tonumber(past) then
-      call('HSET', KEYS[1], 'past', token) -- The key's fence may be from before the loss, and expire sooner.
-    end
+    record(token)
     return {ARGV[1], run, ARGV[5] == '1' and 'OK' or 'MINE', token, 0, '', gen}
   end
 end
@@ -71,8 +71,13 @@ if token > math.max(tonumber(m[2]) + 1048576, now + tonumber(ARGV[6])) or token 
   return {ARGV[1], run, 'TOO_FAR', fence, 0, '', gen}
 end
 call('SET', KEYS[2], ARGV[2] .. ' ' .. ARGV[3], 'PX', ARGV[4])
-call('SET', KEYS[3], ARGV[3], 'EX', '86400')
-if token > tonumber(m[2]) then
-  call('HSET', KEYS[1], 'high', ARGV[3])
+if pastAt == '0' then
+  record(token)
+  if own then
+    call('DEL', KEYS[3])
+  end
+else
+  call('SET', KEYS[3], ARGV[3], 'EX', '86400')
+  call('HSET', KEYS[1], 'high', text(math.max(token, m[2])))
 end
 return {ARGV[1], run, 'OK', ARGV[3], 0, '', gen}

@@ -5,7 +5,7 @@
 -- ARGV  2 ballot, 3 how far ahead of the clock it may be in microseconds, 4 '1' to create missing keys,
 --       5.. for each claim: "OWNER TOKEN", remaining lease in ms
 -- Returns  request id, run id, loss id or '', a character per claim (1 present, 0 absent), generation, the largest fence
-local m = call('HMGET', KEYS[1], 'run', 'floor', 'gen', 'high', 'past')
+local m = call('HMGET', KEYS[1], 'run', 'floor', 'gen', 'high', 'past', 'pastAt', 'base')
 if m[1] ~= run then
   return {ARGV[1], run, mark(), '', '0', '0'}
 end
@@ -18,7 +18,9 @@ local raised = false
 for i = 2, #KEYS, 2 do
   local value = ARGV[i + 3]
   local key = call('GET', KEYS[i])
-  local fence = math.max(tonumber(call('GET', KEYS[i + 1]) or m[5] or m[4]), floor)
+  local group = groupField(KEYS[i + 1])
+  local shared = sharedFence(m[5] or m[4], m[6], m[7], call('HGET', KEYS[1], group))
+  local fence = math.max(call('GET', KEYS[i + 1]) or shared, floor)
   local has = near and key == value and counts(key, KEYS[i + 1], floor)
   if near and not has and ARGV[4] == '1' and ballot > fence
       and (not key or string.match(key, '^%S+') == string.match(value, '^%S+')) then
@@ -27,6 +29,12 @@ for i = 2, #KEYS, 2 do
   end
   if has and ballot > fence then
     call('SET', KEYS[i + 1], ARGV[2], 'EX', '86400')
+    raised = true
+  end
+  if has and ballot > shared and ARGV[4] ~= '1' and m[6] == '0' then
+    -- A confirmation must outlast the fence key, which a step of the clock can expire.
+    m[5] = text(math.max(m[5], ballot))
+    call('HSET', KEYS[1], group, ARGV[2], 'past', m[5])
     raised = true
   end
   largest = math.max(largest, fence)

@@ -7,7 +7,6 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.internal.AcquireLimit;
 import dev.mortise.lock.redis.RedisServer;
@@ -265,27 +264,6 @@ class CostTest {
             assertThat(max("evalsha")).isLessThanOrEqualTo(thirds + 2);
             assertThat(lease.isHeld()).isTrue();
             lease.release();
-        }
-    }
-
-    /** Every key of a name expires within a day of its last use. */
-    @Test
-    @RealTime
-    void everyKeyOfANameExpires() throws InterruptedException {
-        LockBackend a = five.client(PATIENT);
-        for (int i = 0; i < 20; i++) {
-            holds.release(a, holds.sure(a, "grow-" + i, LEASE));
-        }
-        for (RedisServer server : five.servers) {
-            for (Object key : (List<?>) server.ask("KEYS", "*")) {
-                if (!key.equals("mortise:redlock")) {
-                    // -1 means no expiry. A release that is still in flight can remove a listed key, which gives -2.
-                    assertThat((Long) server.ask("TTL", (String) key))
-                            .as(key.toString())
-                            .isNotEqualTo(-1L)
-                            .isLessThanOrEqualTo(86_400L);
-                }
-            }
         }
     }
 }

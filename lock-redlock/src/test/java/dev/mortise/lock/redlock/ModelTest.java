@@ -200,7 +200,7 @@ class ModelTest {
                     outcomes.merge("joined " + its, 1, Integer::sum);
                 }
                 case 13 -> {
-                    Optional<Look> its = get(real.look(name));
+                    Optional<Look> its = get(real.look(name)).key();
                     Optional<Look> ours = model.look(name);
                     description = "look: " + its + ", the model " + ours;
                     assertThat(ours.map(Look::owner)).as(description).isEqualTo(its.map(Look::owner));

@@ -152,8 +152,8 @@ class StateLossTest {
         five.servers.get(4).ask("DEL", Deployment.lockKey("x"));
         rolled.kill();
         rolled.start();
-        assertThat(rolled.ask("GET", Deployment.fenceKey("x")))
-                .as("the old fence")
+        assertThat(rolled.ask("HGET", StoredLayout.META, "high"))
+                .as("the old token")
                 .isEqualTo("" + old.token);
         for (int i = 0; i < 10; i++) {
             assertThat(holds.take(b, "x", LEASE)).isEmpty();
@@ -264,28 +264,6 @@ class StateLossTest {
         LockBackend client = opening.get(60, TimeUnit.SECONDS);
         Hold hold = holds.sure(client, "x", LEASE);
         assertThat(holds.release(client, hold)).isTrue();
-        holds.judge(false);
-    }
-
-    /** A fence expires after a day. An earlier value of the largest token of all names then replaces it. */
-    @Test
-    void tokensGrowAfterTheFenceExpires() throws InterruptedException {
-        five();
-        LockBackend a = five.client();
-        LockBackend slow = five.client();
-        Hold hold = holds.sure(a, "x", LEASE);
-        for (RedisServer server : five.servers) {
-            if (server.ask("EXISTS", Deployment.lockKey("x")).equals(1L)) {
-                long ttl = (Long) server.ask("TTL", Deployment.fenceKey("x"));
-                assertThat(ttl).isBetween(86_400L - 3600, 86_400L);
-            }
-        }
-        assertThat(holds.release(a, hold)).isTrue();
-        five.servers.forEach(s -> s.ask("DEL", Deployment.fenceKey("x")));
-        // After a day, "past" would be due for a refresh.
-        five.servers.forEach(s -> s.ask("HSET", "mortise:redlock", "pastAt", "1"));
-        Hold next = holds.sure(slow, "x", LEASE);
-        assertThat(next.token).isGreaterThan(hold.token);
         holds.judge(false);
     }
 

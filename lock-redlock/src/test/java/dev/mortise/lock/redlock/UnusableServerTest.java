@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
+import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.redis.RedisServer;
@@ -143,6 +144,37 @@ class UnusableServerTest {
         three.servers.get(1).ask("DEL", Deployment.lockKey("x"));
         three.proxies.get(0).dropSilently(begun);
         assertThat(client.holder("x")).isPresent();
+    }
+
+    @Test
+    void holderFailsIfAStoppedOrEmptiedServerMayHaveHadTheClaim() throws Exception {
+        three.initialise();
+        LockBackend client = three.client();
+        three.servers
+                .subList(0, 2)
+                .forEach(server -> server.ask("SET", Deployment.lockKey("x"), "owner 7", "PX", "600000"));
+        assertThat(client.holder("x")).isPresent();
+        for (Runnable fault :
+                List.<Runnable>of(() -> three.servers.get(0).ask("FLUSHALL"), three.servers.get(0)::kill)) {
+            fault.run();
+            assertThatThrownBy(() -> client.holder("x"))
+                    .isInstanceOfSatisfying(
+                            LockStoreException.class,
+                            e -> assertThat(e.isTransient()).isTrue())
+                    .hasMessageContaining("cannot tell whether the lock is held");
+            assertThat(client.holder("y")).isEmpty();
+        }
+    }
+
+    @Test
+    void holderThatIsUnknownDoesNotFailPermits() throws Exception {
+        three.initialise();
+        try (LockClient client = LockClient.connect(three.text(), three.options())) {
+            three.servers.get(0).kill();
+            three.servers.get(1).ask("SET", Deployment.lockKey("p#wait"), "owner 7", "PX", "600000");
+            assertThat(client.permits("p", 2).tryAcquire().orElseThrow().release())
+                    .isTrue();
+        }
     }
 
     @Test

@@ -96,7 +96,7 @@ public final class Gate {
 
     /** Whether a caller has announced that it stays in the gate. */
     public boolean isClosed() {
-        return inspection.claim(prefix + "#wait").isPresent();
+        return inspection.hint(prefix + "#wait").isPresent();
     }
 
     /**
@@ -130,7 +130,7 @@ public final class Gate {
             if (isClosed()) {
                 return Optional.empty();
             }
-            long current = inspection.claim(name).map(Holder::token).orElse(0L);
+            long current = inspection.hint(name).map(Holder::token).orElse(0L);
             if (current != holder) {
                 holder = current;
                 stalled = new Patience(context, context.callTimeout());

@@ -1,6 +1,8 @@
 package dev.mortise.lock.internal.recipe;
 
 import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.HolderUnknown;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.engine.Engine;
 import dev.mortise.lock.internal.engine.EngineContext;
@@ -43,6 +45,18 @@ public final class Inspection {
     public Optional<Holder> claim(String name) {
         context.requireOpen();
         return backend.holder(name);
+    }
+
+    /** As {@link #claim}, but empty if the store cannot tell. For fairness only, never for exclusion or a report. */
+    public Optional<Holder> hint(String name) {
+        try {
+            return claim(name);
+        } catch (LockStoreException e) {
+            if (e.getCause() instanceof HolderUnknown) {
+                return Optional.empty();
+            }
+            throw e;
+        }
     }
 
     /** A lease, or the claim that is in its way. Both are empty if the store shows no claim. */

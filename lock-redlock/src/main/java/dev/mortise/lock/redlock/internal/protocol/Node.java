@@ -68,7 +68,10 @@ public interface Node {
     CompletableFuture<List<Roster>> lists();
 
     /** Reads the holder of a name at this server: {@code look.lua}. */
-    CompletableFuture<Optional<Look>> look(String name);
+    CompletableFuture<Seen> look(String name);
+
+    /** A name's key at one server. A server that does not vote may have lost the key of a live claim. */
+    record Seen(Optional<Look> key, boolean votes) {}
 
     /** Sets the name's mark if it is at most {@code from}: {@code advance.lua}. */
     CompletableFuture<Marked> advance(String name, String owner, long from, long to);

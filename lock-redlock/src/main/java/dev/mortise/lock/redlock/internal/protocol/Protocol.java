@@ -1,5 +1,6 @@
 package dev.mortise.lock.redlock.internal.protocol;
 
+import dev.mortise.lock.internal.HolderUnknown;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Node.Kept;
 import dev.mortise.lock.redlock.internal.protocol.Node.Look;
@@ -151,53 +152,49 @@ public final class Protocol {
         return new Listing(quorum, prefix, limit);
     }
 
-    /** Reads the claim that holds the name at a majority of the servers, if there is one. */
+    /** Reads the claim that holds the name at a majority of the servers. Fails if the responses leave that open. */
     public CompletableFuture<Optional<Look>> holder(String name) {
-        // The first repeat can still meet the connection that is being replaced.
-        return holder(name, 2);
-    }
-
-    private CompletableFuture<Optional<Look>> holder(String name, int repeats) {
         CompletableFuture<Optional<Look>> result = new CompletableFuture<>();
         List<Look> looks = new ArrayList<>();
-        quorum.gather(null, node -> quorum.node(node).look(name), new Quorum.Counting<Optional<Look>>() {
+        quorum.gather(null, node -> quorum.node(node).look(name), new Quorum.Counting<Node.Seen>() {
+            private int unknown = quorum.size();
+            private long most;
+            private Optional<Look> leading = Optional.empty();
+
             @Override
-            public void on(int node, Optional<Look> response) {
-                response.ifPresent(looks::add);
+            public void on(int node, Node.Seen response) {
+                unknown -= response.votes() || response.key().isPresent() ? 1 : 0;
+                response.key().ifPresent(key -> {
+                    looks.add(key);
+                    long same = looks.stream()
+                            .filter(each -> each.owner().equals(key.owner()) && each.token() == key.token())
+                            .count();
+                    if (same > most) {
+                        most = same;
+                        leading = response.key();
+                    }
+                });
             }
 
             @Override
             public boolean decided() {
-                return found().isPresent();
-            }
-
-            private Optional<Look> found() {
-                for (Look each : looks) {
-                    long same = looks.stream()
-                            .filter(l -> l.owner().equals(each.owner()) && l.token() == each.token())
-                            .count();
-                    if (same >= quorum.majority()) {
-                        return Optional.of(each);
-                    }
-                }
-                return Optional.empty();
+                return most >= quorum.majority() || most + unknown < quorum.majority();
             }
 
             @Override
             public void end(int responses, @Nullable StoreFailure noMajority) {
                 if (noMajority != null) {
                     result.completeExceptionally(noMajority);
-                } else if (repeats > 0 && found().isEmpty() && !looks.isEmpty() && responses < quorum.size()) {
-                    // A silent server may complete a majority, and may only have lost its connection.
-                    CompletableFuture<?> unused = holder(name, repeats - 1).whenComplete((look, failure) -> {
-                        if (failure == null) {
-                            result.complete(look);
-                        } else {
-                            result.completeExceptionally(failure);
-                        }
-                    });
+                } else if (decided()) {
+                    result.complete(most >= quorum.majority() ? leading : Optional.empty());
                 } else {
-                    result.complete(found());
+                    result.completeExceptionally(StoreFailure.temporary(
+                            "cannot tell whether the lock is held: " + most + " of " + quorum.size()
+                                    + " servers have a claim, and " + unknown
+                                    + " did not respond or recently lost their state",
+                            "check that all servers run and can be reached, then retry",
+                            false,
+                            new HolderUnknown()));
                 }
             }
         });

@@ -10,7 +10,6 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashSet;
 import java.util.List;
-import java.util.Optional;
 import java.util.PriorityQueue;
 import java.util.Set;
 import java.util.TreeSet;
@@ -335,7 +334,7 @@ class MembershipSearchTest {
             }
 
             @Override
-            public CompletableFuture<Optional<Look>> look(String lock) {
+            public CompletableFuture<Seen> look(String lock) {
                 throw new UnsupportedOperationException();
             }
 

@@ -20,7 +20,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * A model of a Redis server that runs the protocol's scripts. Each method mirrors the script of the same name, and must
- * change with it; {@code ModelTest} compares them. A {@code call} parameter is the request id.
+ * change with it; {@code ModelTest} compares them. A {@code call} parameter is the request id. Each name has
+ * its own group, and there are no clients of older layouts; {@code StorageTest} covers both.
  */
 public final class ModelServer {
     /** How far a token may exceed the largest known one, regardless of the clock. */
@@ -42,7 +43,6 @@ public final class ModelServer {
         private String run = "";
         private long high;
         private long past;
-        private long pastAt = -1;
         private long floor;
         private long ready;
         private Terms terms;
@@ -56,13 +56,13 @@ public final class ModelServer {
         private long lostAt;
         private final Map<String, Key> locks = new HashMap<>(4);
         private final Map<String, Fence> fences = new HashMap<>(4);
+        private final Map<String, Long> groups = new HashMap<>(4);
 
         Data copy() {
             Data copy = new Data();
             copy.run = run;
             copy.high = high;
             copy.past = past;
-            copy.pastAt = pastAt;
             copy.floor = floor;
             copy.ready = ready;
             copy.terms = terms;
@@ -76,13 +76,14 @@ public final class ModelServer {
             copy.lostAt = lostAt;
             copy.locks.putAll(locks);
             copy.fences.putAll(fences);
+            copy.groups.putAll(groups);
             return copy;
         }
     }
 
     /**
      * Creates an empty server. Its clock is in microseconds since 1970, and its fences expire {@code fenceMillis} after
-     * their last grant.
+     * their last ballot.
      */
     public ModelServer(String run, LongSupplier clockMicros, long fenceMillis, Mutant mutant) {
         this.processRun = run;
@@ -189,6 +190,22 @@ public final class ModelServer {
         return fence != null && millis() <= fence.until ? fence : null;
     }
 
+    private long sharedFence(String name) {
+        return mutant == Mutant.M28_GROUP_IGNORED ? 0 : Math.min(data.groups.getOrDefault(name, 0L), data.past);
+    }
+
+    private long fence(String name) {
+        Fence own = liveFence(name);
+        return Math.max(own != null ? own.token : sharedFence(name), data.floor);
+    }
+
+    private void record(String name, long token) {
+        data.groups.put(name, Math.max(token, sharedFence(name)));
+        if (mutant != Mutant.M46_PAST_NOT_RAISED) {
+            data.past = Math.max(data.past, token);
+        }
+    }
+
     private boolean counts(String name, Key key) {
         Fence fence = liveFence(name);
         return key.token > data.floor
@@ -205,16 +222,7 @@ public final class ModelServer {
         if (mutant != Mutant.M32_TERMS_NOT_CHECKED && (!data.terms.equals(p.terms()) || p.leaseMillis() > longest)) {
             return vote(Answer.OTHER_TERMS, 0, 0, data.terms.toString());
         }
-        boolean old = now < data.pastAt || now - data.pastAt > fenceMillis * 1000 / 2;
-        if (data.pastAt < 0 || (old && mutant != Mutant.M46_PAST_NOT_RENEWED)) {
-            data.past = data.high;
-            data.pastAt = now;
-        }
-        Fence kept = data.fences.get(p.name());
-        long fence = kept != null && now / 1000 <= kept.until
-                ? kept.token
-                : mutant == Mutant.M28_EXPIRED_FENCE_IS_ZERO ? 0 : data.past;
-        fence = Math.max(fence, data.floor);
+        long fence = fence(p.name());
         long wait = data.ready - now;
         if (wait > 0 && mutant != Mutant.M05_READY_NOT_WAITED_FOR) {
             if (wait > longest * 1000 && mutant != Mutant.M31_READY_NOT_CLAMPED) {
@@ -237,7 +245,7 @@ public final class ModelServer {
             if (counts(p.name(), key) && (!p.again() || same)) {
                 if (mutant != Mutant.M41_KEPT_TOKEN_NOT_IN_HIGH) {
                     data.high = Math.max(data.high, key.token);
-                    data.past = Math.max(data.past, key.token);
+                    record(p.name(), key.token);
                 }
                 data.locks.put(p.name(), new Key(key.owner, key.token, now / 1000 + p.leaseMillis()));
                 return vote(p.again() ? Answer.OK : Answer.MINE, key.token, 0, "");
@@ -252,7 +260,8 @@ public final class ModelServer {
         }
         long until = mutant == Mutant.M35_LEASE_NOT_SET ? Long.MAX_VALUE / 2 : now / 1000 + p.leaseMillis();
         data.locks.put(p.name(), new Key(p.owner(), p.token(), until));
-        data.fences.put(p.name(), new Fence(p.token(), now / 1000 + fenceMillis));
+        record(p.name(), p.token());
+        data.fences.remove(p.name());
         if (mutant != Mutant.M33_HIGH_NOT_RAISED) {
             data.high = Math.max(data.high, p.token());
         }
@@ -294,8 +303,7 @@ public final class ModelServer {
         boolean raised = false;
         for (Kept each : kept) {
             Key key = live(each.name());
-            Fence stored = liveFence(each.name());
-            long fence = Math.max(stored != null ? stored.token : data.past, data.floor);
+            long fence = fence(each.name());
             boolean own = key != null && key.owner.equals(each.owner());
             boolean has = near && own && key.token == each.token() && counts(each.name(), key);
             boolean above = ballot > fence || mutant == Mutant.M47_REGAIN_IGNORES_THE_FENCE;
@@ -305,6 +313,13 @@ public final class ModelServer {
             }
             if (has && ballot > fence && (create || mutant != Mutant.M48_CONFIRMATION_LEAVES_THE_FENCE)) {
                 data.fences.put(each.name(), new Fence(ballot, millis() + fenceMillis));
+                raised = true;
+            }
+            if (has
+                    && ballot > sharedFence(each.name())
+                    && !create
+                    && mutant != Mutant.M48_CONFIRMATION_LEAVES_THE_FENCE) {
+                record(each.name(), ballot);
                 raised = true;
             }
             largest = Math.max(largest, fence);
@@ -323,6 +338,7 @@ public final class ModelServer {
             return false;
         }
         data.locks.remove(name);
+        data.fences.remove(name);
         if (mutant == Mutant.M03_RELEASE_RESETS_FENCE) {
             data.fences.put(name, new Fence(0, millis() + fenceMillis));
         }
@@ -418,7 +434,6 @@ public final class ModelServer {
         data.high = mutant == Mutant.M04_JOIN_WITHOUT_FLOOR ? 0 : floor;
         data.floor = data.high;
         data.past = data.high;
-        data.pastAt = -1;
         data.lossRun = "";
         data.lossId = "";
         return true;

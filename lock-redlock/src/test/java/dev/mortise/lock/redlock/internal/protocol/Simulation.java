@@ -4,7 +4,6 @@ import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Node.Admission;
 import dev.mortise.lock.redlock.internal.protocol.Node.Answer;
 import dev.mortise.lock.redlock.internal.protocol.Node.Kept;
-import dev.mortise.lock.redlock.internal.protocol.Node.Look;
 import dev.mortise.lock.redlock.internal.protocol.Node.Proposal;
 import dev.mortise.lock.redlock.internal.protocol.Node.Renewed;
 import dev.mortise.lock.redlock.internal.protocol.Node.RequestFailure;
@@ -23,7 +22,6 @@ import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import java.util.Optional;
 import java.util.PriorityQueue;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -641,8 +639,8 @@ final class Simulation {
         }
 
         @Override
-        public CompletableFuture<Optional<Look>> look(String name) {
-            return send(c, node, List.of(), () -> "look", server -> server.look(name));
+        public CompletableFuture<Seen> look(String name) {
+            return send(c, node, List.of(), () -> "look", server -> new Seen(server.look(name), server.votes()));
         }
 
         @Override
