@@ -27,6 +27,7 @@ import picocli.CommandLine.Option;
             "Prints each store's results when that store is done. Progress goes to standard error. The exit status is 1"
                     + " if a peer failed; a missed target is only reported."
         },
+        subcommands = Endurance.class,
         sortOptions = false,
         mixinStandardHelpOptions = true)
 final class Main implements Callable<Integer> {

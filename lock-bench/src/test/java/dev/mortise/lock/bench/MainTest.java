@@ -17,6 +17,8 @@ import java.util.stream.Stream;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Runs the command as a user would. */
 @Slow("the benchmark")
@@ -32,6 +34,17 @@ final class MainTest {
                 Main.class.getName()));
         command.addAll(List.of(words));
         return DefaultSignals.start(new ProcessBuilder(command).redirectErrorStream(true));
+    }
+
+    /** A few seconds are too short to level off, so only the calls and the samples are checked. */
+    @ParameterizedTest
+    @ValueSource(strings = {"redis", "zookeeper", "sqlite"})
+    void an_endurance_run(String store, @TempDir Path folder) throws Exception {
+        Process process = start(folder, "endurance", store, "--minutes", "0.05", "--rate", "40");
+        String out = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+        process.waitFor();
+        assertThat(out).containsPattern("\\d\\d calls, 0 failed").containsPattern("records \\[\\d+, \\d+, [1-9]");
+        assertThat(folder).isEmptyDirectory();
     }
 
     /** A run prints its results, writes the page, and leaves no other files. */
