@@ -18,12 +18,14 @@ final class Acquisition {
     private final Settings settings;
     private final Sessions sessions;
     private final Claims claims;
+    private final Containers containers;
     private final Release release;
 
-    Acquisition(Settings settings, Sessions sessions, Claims claims, Release release) {
+    Acquisition(Settings settings, Sessions sessions, Claims claims, Containers containers, Release release) {
         this.settings = settings;
         this.sessions = sessions;
         this.claims = claims;
+        this.containers = containers;
         this.release = release;
         joins = new AcquireLimit(settings.context().callTimeout(), sessions::isClosed);
     }
@@ -48,7 +50,7 @@ final class Acquisition {
 
     private Attempt run(ClaimState state, long lease, Deadline end) throws StoreFailure, InterruptedException {
         Deadline limit = Deadline.after(settings.callTimeout());
-        QueueEntry entry = new QueueEntry(settings, sessions, state, lease, limit);
+        QueueEntry entry = new QueueEntry(settings, sessions, containers, state, lease, limit);
         QueueWait wait = new QueueWait(settings, sessions, claims, release, entry, end, limit);
         boolean withdraw = true;
         try {

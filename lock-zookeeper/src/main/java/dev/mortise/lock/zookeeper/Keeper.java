@@ -19,12 +19,14 @@ final class Keeper {
     private final Settings settings;
     private final Sessions sessions;
     private final Claims claims;
+    private final Containers containers;
     private final Release release;
 
-    Keeper(Settings settings, Sessions sessions, Claims claims, Release release) {
+    Keeper(Settings settings, Sessions sessions, Claims claims, Containers containers, Release release) {
         this.settings = settings;
         this.sessions = sessions;
         this.claims = claims;
+        this.containers = containers;
         this.release = release;
         ScheduledThreadPoolExecutor one =
                 new ScheduledThreadPoolExecutor(1, Threads.factory("mortise-zookeeper-keeper"));
@@ -34,7 +36,7 @@ final class Keeper {
         Object unused = keeper.scheduleWithFixedDelay(this::maintain, each, each, TimeUnit.NANOSECONDS);
     }
 
-    /** Deletes expired claims, keeps waiters' sessions proved, and closes unused sessions. */
+    /** Deletes expired claims and unused containers, keeps waiters' sessions proved, and closes unused sessions. */
     private void maintain() {
         try {
             long now = settings.context().nanoTime();
@@ -48,7 +50,8 @@ final class Keeper {
                     session.keepAlive(path, state.data(), now);
                 }
             });
-            sessions.maintain(now);
+            sessions.connected().ifPresent(session -> containers.removeUnused(session, now));
+            sessions.maintain(now, containers::removeAll);
         } catch (RuntimeException e) {
             LOG.log(Level.WARNING, settings.store() + ": session maintenance failed; retrying", e);
         }
@@ -60,6 +63,9 @@ final class Keeper {
             if (session != null && session.state().isExpired() && !state.isBusy()) {
                 claims.drop(state);
                 return;
+            }
+            if (session != null) {
+                containers.use(state.container());
             }
             if (state.isBusy()) {
                 if (state.isWaiting() && session != null && !session.state().isDead()) {
@@ -77,5 +83,6 @@ final class Keeper {
 
     void close() {
         keeper.shutdownNow();
+        sessions.connected().ifPresent(containers::removeAll);
     }
 }

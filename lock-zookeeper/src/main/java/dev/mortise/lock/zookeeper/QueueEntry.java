@@ -27,13 +27,16 @@ final class QueueEntry {
 
     private final Settings settings;
     private final Sessions sessions;
+    private final Containers containers;
     private final ClaimState state;
     private final long lease;
     private final Deadline limit;
 
-    QueueEntry(Settings settings, Sessions sessions, ClaimState state, long lease, Deadline limit) {
+    QueueEntry(
+            Settings settings, Sessions sessions, Containers containers, ClaimState state, long lease, Deadline limit) {
         this.settings = settings;
         this.sessions = sessions;
+        this.containers = containers;
         this.state = state;
         this.lease = lease;
         this.limit = limit;
@@ -50,11 +53,15 @@ final class QueueEntry {
     boolean join(Deadline until) throws StoreFailure, InterruptedException {
         Session session = sessions.sessionFor(lease, state.pathBytes(), until);
         CompletableFuture<Reply> create;
-        CompletableFuture<Reply> list;
+        CompletableFuture<Reply> list = null;
         synchronized (state) {
             state.joinSession(session);
-            create = session.create(state.prefix(), state.data());
-            list = session.children(state.container());
+            if (containers.use(state.container())) {
+                create = session.create(state.prefix(), state.data());
+                list = session.children(state.container());
+            } else {
+                create = session.createWithContainer(state.container(), state.prefix(), state.data());
+            }
         }
         Reply made = sessions.awaitReply(session, create, until);
         for (int i = 0; made.is(Code.NONODE) || made.is(Code.NODEEXISTS); i++) {
@@ -62,6 +69,7 @@ final class QueueEntry {
                 throw Failures.ofCode(made.code(), state.container());
             }
             if (made.is(Code.NONODE)) {
+                list = null;
                 made = sessions.awaitReply(
                         session, session.createWithContainer(state.container(), state.prefix(), state.data()), until);
                 if (made.is(Code.NONODE)) {
@@ -69,9 +77,10 @@ final class QueueEntry {
                     made = root.isOk() ? made : root;
                 }
             } else {
-                made = sessions.awaitReply(session, session.create(state.prefix(), state.data()), until);
+                create = session.create(state.prefix(), state.data());
+                list = session.children(state.container());
+                made = sessions.awaitReply(session, create, until);
             }
-            list = session.children(state.container());
         }
         if (made.is(Code.SESSIONEXPIRED)) {
             sessions.requireOpen();
@@ -84,6 +93,9 @@ final class QueueEntry {
         String path = made.path();
         if (!made.isOk() || path == null) {
             throw Failures.ofCode(made.code(), state.container());
+        }
+        if (list == null) {
+            list = session.children(state.container());
         }
         sent = made.sent();
         state.setNode(path);

@@ -14,8 +14,9 @@ import java.util.concurrent.TimeUnit;
  *
  * @param shortest the servers' shortest session timeout, in nanoseconds
  * @param lastNumber the first sequence number that is too close to overflow to be used
+ * @param linger the nanoseconds for which an unused container stays
  */
-record Settings(String store, StoredLayout paths, BackendContext context, long shortest, long lastNumber) {
+record Settings(String store, StoredLayout paths, BackendContext context, long shortest, long lastNumber, long linger) {
 
     static final Duration LONGEST_LEASE = Duration.ofDays(1);
 

@@ -91,7 +91,7 @@ final class ZooKeeperBackend implements LockBackend {
     /** Connects, reads the servers' minimum session timeout, and creates the root node if it is missing. */
     static ZooKeeperBackend open(
             String store, Connector connector, String chroot, Duration shortestLease, BackendContext context) {
-        return open(store, connector, chroot, shortestLease, context, LAST_NUMBER);
+        return open(store, connector, chroot, shortestLease, context, LAST_NUMBER, Containers.LINGER);
     }
 
     static ZooKeeperBackend open(
@@ -100,10 +100,13 @@ final class ZooKeeperBackend implements LockBackend {
             String chroot,
             Duration shortestLease,
             BackendContext context,
-            long lastNumber) {
+            long lastNumber,
+            Duration linger) {
         Duration shortest = Probe.run(store, connector, chroot, shortestLease, context);
         return new ZooKeeperBackend(
-                new Settings(store, new StoredLayout(chroot), context, shortest.toNanos(), lastNumber), connector);
+                new Settings(
+                        store, new StoredLayout(chroot), context, shortest.toNanos(), lastNumber, linger.toNanos()),
+                connector);
     }
 
     private ZooKeeperBackend(Settings settings, Connector connector) {
@@ -113,9 +116,10 @@ final class ZooKeeperBackend implements LockBackend {
         sessions = settings.newSessions(connector);
         claims = new Claims(settings);
         release = new Release(settings, sessions, claims);
-        acquisition = new Acquisition(settings, sessions, claims, release);
+        Containers containers = new Containers(settings);
+        acquisition = new Acquisition(settings, sessions, claims, containers, release);
         renewal = new RenewalBatch(settings, sessions, claims, release);
-        keeper = new Keeper(settings, sessions, claims, release);
+        keeper = new Keeper(settings, sessions, claims, containers, release);
     }
 
     @Override

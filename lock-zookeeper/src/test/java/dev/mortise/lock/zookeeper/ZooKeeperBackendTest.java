@@ -78,11 +78,16 @@ class ZooKeeperBackendTest {
     }
 
     private ZooKeeperBackend open() {
-        return open(store);
+        ZooKeeperBackend backend = store.connect();
+        opened.add(backend);
+        return backend;
     }
 
-    private ZooKeeperBackend open(ZooKeeperStore store) {
-        ZooKeeperBackend backend = store.connect();
+    private ZooKeeperBackend openQuiet(Duration callTimeout, long lastNumber) {
+        ZooKeeperBackend backend = ZooKeeperStore.connectKeepingContainers(
+                new Connector(quiet::hosts, List.of(), new ZKClientConfig(), Rights.parse("", false)),
+                callTimeout,
+                lastNumber);
         opened.add(backend);
         return backend;
     }
@@ -139,7 +144,7 @@ class ZooKeeperBackendTest {
     void uncontendedAcquireIsOneRoundTripAndOneWrite() throws Exception {
         // Open the administrator's session now, because creating a session is a write too.
         assertThat(quiet.administrator().exists("/", false)).isNotNull();
-        ZooKeeperBackend backend = open(quiet);
+        ZooKeeperBackend backend = openQuiet(CALL_TIMEOUT, ZooKeeperBackend.LAST_NUMBER);
         String name = name();
         Grant warm = granted(backend, claim(name, LEASE));
         assertThat(backend.release(warm.claim())).isTrue();
@@ -168,7 +173,7 @@ class ZooKeeperBackendTest {
     @Test
     @Slow("request counts under load")
     void renewingAThousandLeasesIsOneWrite() throws Exception {
-        ZooKeeperBackend backend = open(quiet);
+        ZooKeeperBackend backend = openQuiet(CALL_TIMEOUT, ZooKeeperBackend.LAST_NUMBER);
         List<Grant> grants = new ArrayList<>();
         grants.add(granted(backend, claim(name(), LEASE)));
         int threads = Thread.activeCount();
@@ -238,7 +243,7 @@ class ZooKeeperBackendTest {
     /** In a hand-off within one client, the delete is the only write. */
     @Test
     void handOffWithinAClientIsOneWrite() throws Exception {
-        ZooKeeperBackend backend = open(quiet);
+        ZooKeeperBackend backend = openQuiet(CALL_TIMEOUT, ZooKeeperBackend.LAST_NUMBER);
         String name = name();
         Grant held = granted(backend, claim(name, LEASE));
         for (int i = 0; i < 20; i++) {
@@ -466,13 +471,7 @@ class ZooKeeperBackendTest {
     void exhaustedSequenceNumbersRestart() throws Exception {
         String a = name();
         String b = name();
-        try (ZooKeeperBackend backend = ZooKeeperBackend.open(
-                "small",
-                new Connector(quiet.server::connectString, List.of(), new ZKClientConfig(), Rights.parse("", false)),
-                "",
-                Duration.ofMillis(500),
-                BackendContext.of(System::nanoTime, CALL_TIMEOUT),
-                5)) {
+        try (ZooKeeperBackend backend = openQuiet(CALL_TIMEOUT, 5)) {
             long last = 0;
             for (int i = 0; i < 12; i++) {
                 Claim claim = claim(a, LEASE);

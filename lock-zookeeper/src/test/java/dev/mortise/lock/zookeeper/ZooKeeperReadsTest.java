@@ -6,7 +6,6 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.internal.AcquireLimit;
 import dev.mortise.lock.spi.Attempt;
-import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.tck.TcpProxy;
@@ -26,6 +25,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.zookeeper.AsyncCallback;
 import org.apache.zookeeper.CreateMode;
 import org.apache.zookeeper.KeeperException;
+import org.apache.zookeeper.Op;
 import org.apache.zookeeper.Watcher;
 import org.apache.zookeeper.ZooDefs;
 import org.apache.zookeeper.ZooKeeper;
@@ -34,6 +34,7 @@ import org.apache.zookeeper.data.ACL;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -67,6 +68,13 @@ class ZooKeeperReadsTest {
         server.close();
     }
 
+    /** The counts are those of a name that the client has used lately. */
+    @BeforeEach
+    void useTheName() throws InterruptedException {
+        a.release(a.take());
+        List<String> unused = a.takeRequests();
+    }
+
     @AfterEach
     void close() {
         clients.forEach(Client::close);
@@ -92,8 +100,7 @@ class ZooKeeperReadsTest {
             } catch (IOException e) {
                 throw new UncheckedIOException(e);
             }
-            backend = ZooKeeperBackend.open(
-                    "told",
+            backend = ZooKeeperStore.connectKeepingContainers(
                     new Connector(
                             () -> "127.0.0.1:" + proxy.port(),
                             List.of(),
@@ -106,9 +113,8 @@ class ZooKeeperReadsTest {
                                     hosts(), timeoutMillis, watcher, provider, requests, eventsToLose);
                         }
                     },
-                    "",
-                    Duration.ofMillis(500),
-                    BackendContext.of(System::nanoTime, callTimeout));
+                    callTimeout,
+                    ZooKeeperBackend.LAST_NUMBER);
             List<String> unused = takeRequests();
         }
 
@@ -205,6 +211,12 @@ class ZooKeeperReadsTest {
         }
 
         @Override
+        public void multi(Iterable<Op> operations, AsyncCallback.MultiCallback callback, Object context) {
+            recordRequest("multi");
+            super.multi(operations, callback, context);
+        }
+
+        @Override
         public void getChildren(String path, boolean watch, AsyncCallback.ChildrenCallback callback, Object context) {
             // "read" is pipelined with a create, and "look" is a later listing.
             recordRequest(pendingCreates.get() > 0 ? "read" : "look");
@@ -266,9 +278,16 @@ class ZooKeeperReadsTest {
     // Without waiters
 
     @Test
+    void aNewNameIsCreatedWithItsContainer() throws Exception {
+        assertThat(a.backend
+                        .acquire(Claim.of(name + "-new", "test~new", LEASE), Duration.ZERO)
+                        .grant())
+                .isPresent();
+        assertThat(a.takeRequests()).containsExactly("multi", "look", "exists");
+    }
+
+    @Test
     void uncontendedAcquirePipelinesItsCreateAndItsRead() throws Exception {
-        a.release(a.take());
-        List<String> unused = a.takeRequests();
         for (int i = 0; i < 5; i++) {
             Claim claim = a.take();
             assertThat(a.takeRequests()).containsExactly("create", "read");

@@ -6,6 +6,7 @@ import dev.mortise.lock.spi.StoreUri;
 import dev.mortise.lock.tck.Faults;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.TcpProxy;
+import dev.mortise.lock.zookeeper.internal.connection.Connector;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.time.Duration;
@@ -127,6 +128,18 @@ final class ZooKeeperStore implements Store {
     @Override
     public ZooKeeperBackend connect(Duration callTimeout) {
         return connect(hosts(), callTimeout, OPTIONS);
+    }
+
+    /** Connects a client that removes containers only when it closes, so that a test can count its requests. */
+    static ZooKeeperBackend connectKeepingContainers(Connector connector, Duration callTimeout, long lastNumber) {
+        return ZooKeeperBackend.open(
+                "counted",
+                connector,
+                "",
+                Duration.ofMillis(500),
+                BackendContext.of(System::nanoTime, callTimeout),
+                lastNumber,
+                Duration.ofDays(1));
     }
 
     String hosts() {

@@ -290,6 +290,10 @@ public final class SessionState implements Watcher, Hosts.Listener {
         return proof;
     }
 
+    boolean isConnected() {
+        return connected && !isDead();
+    }
+
     public boolean isExpired() {
         return expired;
     }

@@ -10,12 +10,14 @@ import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.apache.zookeeper.KeeperException.Code;
@@ -115,6 +117,18 @@ public final class Sessions {
             lock.unlock();
         }
         return sessionFor(Math.max(shortestSession, TimeUnit.SECONDS.toNanos(10)), 1, limit);
+    }
+
+    /** A session that has a connection now, for requests that may be lost. */
+    public Optional<Session> connected() {
+        lock.lock();
+        try {
+            return sessions.stream()
+                    .filter(session -> session.state().isConnected())
+                    .findFirst();
+        } finally {
+            lock.unlock();
+        }
     }
 
     private @Nullable Session ready(long lease, int pathBytes) {
@@ -245,8 +259,12 @@ public final class Sessions {
         }
     }
 
-    /** Checks on silent and disconnected sessions, and closes idle ones. Does not wait for a response. */
-    public void maintain(long now) {
+    /**
+     * Checks on silent and disconnected sessions, and closes idle ones. Does not wait for a response.
+     *
+     * @param last gets the client's last session before it closes
+     */
+    public void maintain(long now, Consumer<Session> last) {
         List<Session> done = new ArrayList<>();
         List<Session> kept;
         lock.lock();
@@ -260,6 +278,12 @@ public final class Sessions {
         for (Session session : kept) {
             session.state().leaveIfSilent(now);
             session.state().checkIfExpired(callTimeout);
+        }
+        if (kept.isEmpty()) {
+            done.stream()
+                    .filter(session -> session.state().isConnected())
+                    .findFirst()
+                    .ifPresent(last);
         }
         done.forEach(session -> closeElsewhere(session, callTimeout));
     }
