@@ -168,8 +168,10 @@ final class ZooKeeperBackend implements LockBackend {
             try {
                 while (true) {
                     CompletableFuture<Reply> sync = session.sync(container);
-                    Reply list = limit.get(session.children(container));
+                    Reply children = limit.get(session.children(container));
                     Reply synced = limit.get(sync);
+                    // Without the sync, the server may not have seen the holder yet.
+                    Reply list = synced.isOk() ? children : synced;
                     String first = list.isOk() ? StoredLayout.first(list.children()) : null;
                     if (list.is(Code.NONODE) || (list.isOk() && first == null)) {
                         return Optional.empty();
@@ -179,7 +181,7 @@ final class ZooKeeperBackend implements LockBackend {
                     if (first != null && node.isOk() && stat != null) {
                         return Optional.of(Listing.holder(first, stat, node.data()));
                     }
-                    if (!node.is(Code.NONODE) && !node.isRetryable() && !synced.isRetryable()) {
+                    if (!node.is(Code.NONODE) && !node.isRetryable()) {
                         throw Failures.ofCode(node.code(), container);
                     }
                     if (!node.is(Code.NONODE)) {

@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.tck.TcpProxy;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -16,6 +17,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import javax.security.auth.login.AppConfigurationEntry;
 import javax.security.auth.login.Configuration;
 import org.apache.curator.framework.CuratorFramework;
@@ -93,6 +95,23 @@ class SaslTest {
                 assertThat(server.metrics()).containsEntry("connection_request_count", before);
             });
             assertThat(lease.isHeld()).isTrue();
+        }
+    }
+
+    @Test
+    void aConnectionThatBreaksDuringTheLoginIsNoRefusal() throws Exception {
+        logIn("one", "secret");
+        try (TcpProxy network = new TcpProxy(server.port());
+                LockClient client = LockClient.connect("zookeeper://127.0.0.1:" + network.port() + "/broken")) {
+            BooleanSupplier broken = network.loseReplyTo(request -> request.contains("username="));
+            Lease lease = client.lock("name").acquire();
+            assertThat(broken.getAsBoolean()).isTrue();
+
+            broken = network.loseReplyTo(request -> request.contains("username="));
+            network.cut();
+            assertThat(client.lock("other").acquire().release()).isTrue();
+            assertThat(broken.getAsBoolean()).isTrue();
+            assertThat(lease.release()).isTrue();
         }
     }
 

@@ -627,6 +627,36 @@ class ZooKeeperBackendTest {
         }
     }
 
+    /** The connection breaks after the sync is sent, so the read goes to a server that may be behind. */
+    @Test
+    void holderDoesNotReportFreeWithoutASync() {
+        Connector connector = new Connector(store::hosts, List.of(), new ZKClientConfig(), Rights.parse("", false)) {
+            @Override
+            public ZooKeeper connect(int timeoutMillis, Watcher watcher, Hosts provider) throws IOException {
+                return new UnsyncedZooKeeper(hosts(), timeoutMillis, watcher, provider);
+            }
+        };
+        try (ZooKeeperBackend backend =
+                ZooKeeperStore.connectKeepingContainers(connector, CALL_TIMEOUT, ZooKeeperBackend.LAST_NUMBER)) {
+            assertThatThrownBy(() -> backend.holder(name())).hasMessageContaining("THROTTLEDOP");
+        }
+    }
+
+    /** The first sync is lost, and the server refuses the later ones. */
+    private static final class UnsyncedZooKeeper extends ZooKeeper {
+        private Code next = Code.CONNECTIONLOSS;
+
+        UnsyncedZooKeeper(String hosts, int timeoutMillis, Watcher watcher, Hosts provider) throws IOException {
+            super(hosts, timeoutMillis, watcher, false, provider, new ZKClientConfig());
+        }
+
+        @Override
+        public void sync(String path, AsyncCallback.VoidCallback callback, Object context) {
+            callback.processResult(next.intValue(), path, context);
+            next = Code.THROTTLEDOP;
+        }
+    }
+
     @Test
     void holderReportsOwnerTokenAndLease() throws Exception {
         ZooKeeperBackend backend = open();
