@@ -10,13 +10,10 @@ import static dev.mortise.lock.mongodb.Documents.op;
 import static dev.mortise.lock.mongodb.Documents.ownedBy;
 import static dev.mortise.lock.mongodb.Documents.rest;
 import static java.util.concurrent.TimeUnit.NANOSECONDS;
-import static java.util.concurrent.TimeUnit.SECONDS;
 
 import com.mongodb.client.MongoDatabase;
 import com.mongodb.client.model.Aggregates;
 import com.mongodb.client.model.Filters;
-import com.mongodb.client.model.IndexOptions;
-import com.mongodb.client.model.Indexes;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
@@ -78,38 +75,14 @@ final class MongoBackend implements LockBackend {
         return EnumSet.complementOf(EnumSet.of(first, rest)).toArray(StoreEvent[]::new);
     }
 
-    /** Checks the deployment and the format, and creates the index that deletes old locks. Closes on failure. */
+    /** Runs the {@link Setup}, and closes if it fails. */
     MongoBackend checked() {
         try {
-            requests.send("open", requests.deadline(), database -> {
-                require(!database.getName().equals("local"), "the database local is not replicated", "use another");
-                require(
-                        !database.runCommand(new Document("hello", 1))
-                                .get("msg", "")
-                                .equals("isdbgrid"),
-                        "sharded clusters are not supported",
-                        "use a replica set");
-                Document initial = new Document("format", Documents.FORMAT);
-                long format = number(Documents.change(database, 0, initial, literal(false), initial), "format");
-                require(
-                        format == Documents.FORMAT,
-                        "the locks have format " + format + ", and this client " + Documents.FORMAT,
-                        "upgrade the client");
-                return Documents.in(database)
-                        .createIndex(
-                                Indexes.ascending("until"),
-                                new IndexOptions().expireAfter(Documents.RETENTION.toSeconds(), SECONDS));
-            });
+            new Setup(requests).run();
             return this;
         } catch (RuntimeException e) {
             close();
             throw e;
-        }
-    }
-
-    private void require(boolean condition, String problem, String remedy) {
-        if (!condition) {
-            throw LockStoreException.permanentFailure(toString(), "open: " + problem, remedy, false, null);
         }
     }
 
