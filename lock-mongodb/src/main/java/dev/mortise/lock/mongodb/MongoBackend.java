@@ -105,7 +105,11 @@ final class MongoBackend implements LockBackend {
         try {
             long since = context.nanoTime();
             Document condition = op("$or", op("$not", LIVE), ownedBy(claim));
-            Document lock = change("acquire", claim.name(), deadline, condition, grantTo(claim, lease(claim)));
+            Document lock = requests.send(
+                    "acquire " + Claim.printable(claim.name()),
+                    deadline,
+                    database ->
+                            Documents.change(database, claim.name(), FREE, condition, grantTo(claim, lease(claim))));
             return lock.getBoolean("changed")
                     ? Attempt.granted(claim.granted(lease(claim), number(lock, "token"), since))
                     : Attempt.held(PAUSE, rest(lock));
@@ -121,7 +125,9 @@ final class MongoBackend implements LockBackend {
 
     @Override
     public boolean release(Claim claim) {
-        Document lock = change("release", claim.name(), requests.deadline(), ownedBy(claim), new Document("owner", ""));
+        // The retention counts from until, which a long lease would leave far ahead.
+        Document free = new Document("owner", "").append("until", op("$min", "$until", NOW));
+        Document lock = change("release", claim.name(), ownedBy(claim), free);
         return lock.getBoolean("changed") && !rest(lock).isNegative();
     }
 
@@ -183,7 +189,7 @@ final class MongoBackend implements LockBackend {
         long since = context.nanoTime();
         Document unchanged = op("$and", ownedBy(held.claim()), op("$eq", "$token", held.token()));
         Document condition = op("$and", LIVE, op("$or", unchanged, ownedBy(heir)));
-        Document lock = change("adopt", held.name(), requests.deadline(), condition, grantTo(heir, lease(heir)));
+        Document lock = change("adopt", held.name(), condition, grantTo(heir, lease(heir)));
         return lock.getBoolean("changed")
                 ? Optional.of(heir.granted(lease(heir), number(lock, "token"), since))
                 : Optional.empty();
@@ -191,9 +197,8 @@ final class MongoBackend implements LockBackend {
 
     @Override
     public OptionalLong advance(Claim by, long from, long to) {
-        Document mark = requests.send(
+        Document mark = requests.sendUninterruptibly(
                 "advance the mark of " + by,
-                requests.deadline(),
                 database -> Documents.change(
                         database,
                         new Document("mark", by.name()),
@@ -205,7 +210,7 @@ final class MongoBackend implements LockBackend {
 
     @Override
     public Optional<Holder> holder(String name) {
-        Document lock = change("read the holder of", name, requests.deadline(), LIVE, new Document());
+        Document lock = change("read the holder of", name, LIVE, new Document());
         return lock.getBoolean("changed") ? Optional.of(holder(lock)) : Optional.empty();
     }
 
@@ -226,10 +231,9 @@ final class MongoBackend implements LockBackend {
         return Holder.of(lock.getString("owner"), number(lock, "token"), rest(lock), lease);
     }
 
-    private Document change(String operation, String name, long deadline, Object condition, Document fields) {
-        return requests.send(
+    private Document change(String operation, String name, Object condition, Document fields) {
+        return requests.sendUninterruptibly(
                 operation + " " + Claim.printable(name),
-                deadline,
                 database -> Documents.change(database, name, FREE, condition, fields));
     }
 

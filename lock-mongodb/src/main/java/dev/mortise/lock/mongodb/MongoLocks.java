@@ -24,6 +24,7 @@ public final class MongoLocks {
      */
     public static LockBackend over(MongoDatabase database, BackendContext context) {
         String store = "MongoDB database " + database.getName();
+        Driver.requireTimeouts(store);
         return new MongoBackend(new Requests(store, () -> database, context.callTimeout()), context).checked();
     }
 }

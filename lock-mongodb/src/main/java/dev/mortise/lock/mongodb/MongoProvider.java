@@ -20,12 +20,14 @@ public final class MongoProvider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return UriClient.OPTIONS;
+        return UriOptions.ALL;
     }
 
     @Override
     public LockBackend open(StoreUri uri, BackendContext context) {
-        Requests requests = new Requests(uri.toString(), new UriClient(uri), context.callTimeout());
+        Driver.requireTimeouts(uri.toString());
+        Requests requests =
+                new Requests(uri.toString(), new UriClient(uri, context.callTimeout()), context.callTimeout());
         return new MongoBackend(requests, context).checked();
     }
 }

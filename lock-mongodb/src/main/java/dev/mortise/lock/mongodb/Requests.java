@@ -7,6 +7,8 @@ import com.mongodb.MongoClientSettings;
 import com.mongodb.MongoException;
 import com.mongodb.MongoSecurityException;
 import com.mongodb.MongoServerException;
+import com.mongodb.MongoSocketException;
+import com.mongodb.MongoTimeoutException;
 import com.mongodb.MongoWriteConcernException;
 import com.mongodb.ReadConcern;
 import com.mongodb.ReadPreference;
@@ -16,7 +18,14 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.Semaphore;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /** Sends requests with the settings that locks need, and translates the driver's exceptions. Thread-safe. */
 final class Requests {
@@ -30,6 +39,9 @@ final class Requests {
     interface Client {
         MongoDatabase database();
 
+        /** Called before each request. */
+        default void checkConnections(long deadline, ExecutorService threads) {}
+
         /** Called after a refused login. Returns whether {@link #database()} now has another password. */
         default boolean hasNewerLogin(MongoDatabase refused) {
             return false;
@@ -38,10 +50,18 @@ final class Requests {
         default void close() {}
     }
 
+    private final ExecutorService threads = Executors.newCachedThreadPool(task -> {
+        Thread thread = new Thread(null, task, "mortise-mongodb-call", 0, false);
+        thread.setDaemon(true);
+        return thread;
+    });
+
+    /** Limits the threads. It is fair, so a caller waits only for requests whose deadlines come before its own. */
+    private final Semaphore delegated = new Semaphore(64, true);
+
     private final String store;
     private final Client client;
     private final long budget;
-    private volatile boolean closed;
 
     Requests(String store, Client client, Duration callTimeout) {
         this.store = store;
@@ -54,20 +74,45 @@ final class Requests {
         return System.nanoTime() + budget;
     }
 
-    <T> T send(String operation, long deadline, Function<MongoDatabase, T> request) {
-        if (closed) {
-            throw LockStoreException.permanentFailure(store, operation + ": closed", "open a new client", false, null);
+    /** Sends on another thread, because the driver abandons a request at an interrupt, and its result is then lost. */
+    <T> T sendUninterruptibly(String operation, Function<MongoDatabase, T> request) {
+        long deadline = deadline();
+        delegated.acquireUninterruptibly();
+        try {
+            return CompletableFuture.supplyAsync(() -> send(operation, deadline, request), threads)
+                    .join();
+        } catch (RejectedExecutionException e) {
+            throw closed(operation);
+        } catch (CompletionException e) {
+            throw e.getCause() instanceof RuntimeException cause ? cause : e;
+        } finally {
+            delegated.release();
         }
-        // The driver refuses to work on an interrupted thread, which must still be able to release its lock.
+    }
+
+    <T> T send(String operation, long deadline, Function<MongoDatabase, T> request) {
+        if (threads.isShutdown()) {
+            throw closed(operation);
+        }
+        // The driver refuses to work on an interrupted thread.
         boolean interrupted = Thread.interrupted();
         MongoDatabase database = client.database();
         try {
-            return request.apply(database.withWriteConcern(WriteConcern.MAJORITY.withJournal(true))
+            client.checkConnections(deadline, threads);
+            return request.apply(within(deadline - System.nanoTime(), database)
+                    .withWriteConcern(WriteConcern.MAJORITY.withJournal(true))
                     .withReadPreference(ReadPreference.primary())
                     .withReadConcern(ReadConcern.LOCAL)
-                    .withCodecRegistry(MongoClientSettings.getDefaultCodecRegistry())
-                    // Zero would mean no limit.
-                    .withTimeout(Math.max(1, NANOSECONDS.toMillis(deadline - System.nanoTime())), MILLISECONDS));
+                    .withCodecRegistry(MongoClientSettings.getDefaultCodecRegistry()));
+        } catch (RejectedExecutionException e) {
+            throw closed(operation);
+        } catch (NoClassDefFoundError e) {
+            throw LockStoreException.permanentFailure(
+                    store,
+                    operation + ": the driver cannot load " + e.getMessage(),
+                    "check the class path: " + Driver.COMPRESSORS,
+                    true,
+                    e);
         } catch (MongoException | IllegalStateException e) { // The second reports a closed client.
             throw failure(operation + ": " + brief(e), database, e);
         } finally {
@@ -77,10 +122,20 @@ final class Requests {
         }
     }
 
+    static MongoDatabase within(long nanos, MongoDatabase database) {
+        // Zero would mean no limit.
+        return database.withTimeout(Math.max(1, NANOSECONDS.toMillis(nanos)), MILLISECONDS);
+    }
+
+    private LockStoreException closed(String operation) {
+        return LockStoreException.permanentFailure(store, operation + ": closed", "open a new client", false, null);
+    }
+
     /** Any failure may follow an attempt that took effect, because the driver retries writes. */
     private LockStoreException failure(String tried, MongoDatabase database, RuntimeException e) {
         int code = e instanceof MongoServerException response ? response.getCode() : 0;
-        if ((e instanceof MongoSecurityException || code == UNAUTHORIZED) && !client.hasNewerLogin(database)) {
+        boolean refused = e instanceof MongoSecurityException ? !isOutage(e.getCause()) : code == UNAUTHORIZED;
+        if (refused && !client.hasNewerLogin(database)) {
             return LockStoreException.permanentFailure(
                     store, tried, "check the login, its authSource, and that it has the role readWrite", true, e);
         }
@@ -96,6 +151,15 @@ final class Requests {
                 e);
     }
 
+    /** The driver reports whatever ends a login as a {@link MongoSecurityException}, with the reason as its cause. */
+    private static boolean isOutage(@Nullable Throwable cause) {
+        return cause != null
+                && (cause instanceof MongoSocketException
+                        || cause instanceof MongoTimeoutException
+                        || (cause instanceof MongoException failure && TRANSIENT.contains(failure.getCode()))
+                        || isOutage(cause.getCause()));
+    }
+
     static String brief(Exception e) {
         String text = Claim.printable(String.valueOf(e.getMessage()))
                 .replaceFirst("^Timed out while waiting for a server .*?cluster state is", "found no primary in");
@@ -103,7 +167,7 @@ final class Requests {
     }
 
     void close() {
-        closed = true;
+        threads.shutdown();
         client.close();
     }
 

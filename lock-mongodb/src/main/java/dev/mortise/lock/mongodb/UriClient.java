@@ -1,63 +1,38 @@
 package dev.mortise.lock.mongodb;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static java.util.stream.Collectors.joining;
 
 import com.mongodb.ConnectionString;
+import com.mongodb.MongoClientSettings;
 import com.mongodb.MongoException;
 import com.mongodb.client.MongoClient;
 import com.mongodb.client.MongoClients;
 import com.mongodb.client.MongoDatabase;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.StoreUri;
 import java.net.URLEncoder;
-import java.util.List;
+import java.time.Duration;
+import java.util.Map;
 import java.util.Optional;
-import java.util.function.Function;
-import java.util.stream.Stream;
+import java.util.concurrent.ExecutorService;
 
 /** The driver's client for a URI. It is replaced when the password file changes. Thread-safe. */
 final class UriClient implements Requests.Client {
-    private static final String DRIVER = "As in MongoDB's connection string.";
-    private static final Option<String> PROPERTIES = Option.secret("authMechanismProperties", DRIVER);
-    private static final Option<Integer> IDLE = Option.number(
-            "maxIdleTimeMS",
-            1500,
-            0,
-            Integer.MAX_VALUE,
-            "Replaces idle connections, which a firewall may have dropped.");
+    private static final String PROPERTIES = "authMechanismProperties";
 
-    /** Flags are declared as such, because the driver ignores a misspelled value and would connect without TLS. */
-    private static final List<Option<?>> FOR_DRIVER = Stream.of(
-                    Stream.of(PROPERTIES, IDLE),
-                    options(
-                            "tls ssl tlsInsecure tlsAllowInvalidHostnames directConnection",
-                            name -> Option.flag(name, false, DRIVER)),
-                    options("retryWrites retryReads", name -> Option.flag(name, true, DRIVER)),
-                    options(
-                            "replicaSet authSource authMechanism appName compressors srvServiceName minPoolSize"
-                                    + " maxPoolSize maxConnecting connectTimeoutMS heartbeatFrequencyMS",
-                            name -> Option.text(name, "", DRIVER)))
-            .<Option<?>>flatMap(some -> some)
-            .toList();
-
-    static final List<Option<?>> OPTIONS = Stream.concat(
-                    FOR_DRIVER.stream(),
-                    options(
-                            "w journal wtimeoutMS readPreference readConcernLevel uuidRepresentation timeoutMS"
-                                    + " socketTimeoutMS serverSelectionTimeoutMS",
-                            name -> Option.text(name, "", "Has no effect: locks have their own setting.")))
-            .toList();
-
+    private final IdleConnections idle = new IdleConnections();
     private final StoreUri uri;
+    private final long timeoutMillis;
     private Optional<String> password;
     private MongoClient client;
     private boolean closed;
     private volatile MongoDatabase database;
 
-    UriClient(StoreUri uri) {
+    UriClient(StoreUri uri, Duration callTimeout) {
         this.uri = uri;
+        timeoutMillis = Math.max(1, Math.min(callTimeout.toMillis(), Integer.MAX_VALUE));
         password = uri.password();
         client = connect(password);
         database = client.getDatabase(path().isEmpty() ? "mortise" : path());
@@ -65,10 +40,6 @@ final class UriClient implements Requests.Client {
 
     private String path() {
         return uri.path().replaceFirst("/", "");
-    }
-
-    private static Stream<Option<?>> options(String names, Function<String, Option<?>> declaration) {
-        return Stream.of(names.split(" ")).map(declaration);
     }
 
     private MongoClient connect(Optional<String> secret) {
@@ -80,18 +51,26 @@ final class UriClient implements Requests.Client {
                         encode(user) + secret.map(text -> ":" + encode(text)).orElse("") + "@")
                 .orElse("");
         String hosts = uri.hosts().stream().map(Object::toString).collect(joining(","));
-        String query = FOR_DRIVER.stream()
-                .filter(option -> option.equals(IDLE) || uri.options().containsKey(option.name()))
-                .map(option -> option.name() + "=" + encode(uri.get(option).toString()))
+        Map<String, String> options = UriOptions.forDriver(uri);
+        String query = options.entrySet().stream()
+                .map(option -> option.getKey() + "=" + encode(option.getValue()))
                 .collect(joining("&"));
         try {
-            return MongoClients.create(
-                    new ConnectionString(uri.scheme() + "://" + login + hosts + "/" + encode(path()) + "?" + query));
+            ConnectionString address =
+                    new ConnectionString(uri.scheme() + "://" + login + hosts + "/" + encode(path()) + "?" + query);
+            return MongoClients.create(MongoClientSettings.builder()
+                    .applyConnectionString(address)
+                    .compressorList(Driver.usable(address.getCompressorList()))
+                    .applyToConnectionPoolSettings(pool -> pool.addConnectionPoolListener(idle))
+                    // Closing the client sends a request, which would wait for ever on a dropped connection.
+                    .applyToSocketSettings(socket -> socket.readTimeout(timeoutMillis, MILLISECONDS))
+                    .applyToClusterSettings(cluster -> cluster.serverSelectionTimeout(timeoutMillis, MILLISECONDS))
+                    .build());
         } catch (IllegalArgumentException | UnsupportedOperationException e) {
             // The driver's message may quote a part of the secret.
-            boolean hide = uri.options().containsKey(PROPERTIES.name());
+            boolean hide = options.containsKey(PROPERTIES);
             throw new IllegalArgumentException(
-                    uri + ": " + (hide ? "check " + PROPERTIES.name() + " and the other options" : Requests.brief(e)));
+                    uri + ": " + (hide ? "check " + PROPERTIES + " and the other options" : Requests.brief(e)));
         } catch (MongoException e) {
             // When the client is replaced, this fails a call whose first attempt may have taken effect.
             throw LockStoreException.transientFailure(
@@ -106,6 +85,11 @@ final class UriClient implements Requests.Client {
     @Override
     public MongoDatabase database() {
         return database;
+    }
+
+    @Override
+    public void checkConnections(long deadline, ExecutorService threads) {
+        idle.check(database, deadline, threads);
     }
 
     @Override

@@ -17,6 +17,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.LogLines;
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Claim;
@@ -107,6 +108,44 @@ class MongoBackendTest {
         assertThat(documents.countDocuments(eq("recent"))).isOne();
         assertThat(grant("old").token()).isGreaterThan(old.token());
         assertThat(backend.advance(Holds.claim("old", LONG), -1, 1)).hasValue(5);
+    }
+
+    @Test
+    void anOperatorsRetentionStaysAndCountsFromTheRelease() throws Exception {
+        var database = SERVER.admin().getDatabase("brief");
+        MongoLocks.over(database).close();
+        database.runCommand(
+                Document.parse("{collMod: 'mortise_locks', index: {keyPattern: {until: 1}, expireAfterSeconds: 1}}"));
+        SERVER.command(new Document("setParameter", 1).append("ttlMonitorSleepSecs", 1));
+        try (LockClient locks = LockClient.connect(SERVER.uri() + "/brief?lease=24h")) {
+            Lease held = locks.lock("held").acquire();
+            assertThat(locks.lock("released").acquire().release()).isTrue();
+            await().atMost(LONG).until(() -> Documents.in(database).countDocuments(eq("released")) == 0);
+            assertThat(held.release()).isTrue();
+        }
+    }
+
+    @Test
+    void anIndexThatCannotBeCreatedIsAWarning() {
+        var database = SERVER.admin().getDatabase("conflict");
+        Documents.in(database).createIndex(new Document("until", 1));
+        try (LogLines log = new LogLines()) {
+            MongoLocks.over(database).close();
+            assertThat(log.containing("create the TTL index")).hasSize(1);
+        }
+    }
+
+    @Test
+    void theDriversOptionsAreAccepted() throws Exception {
+        String options =
+                "?appname=billing&retrywrites=true&waitQueueTimeoutMS=1&replicaset=rs&w=0&maxStalenessSeconds=90"
+                        + "&readPreferenceTags=dc:x&compressors=zlib,zstd&zlibCompressionLevel=1&serverMonitoringMode=poll";
+        try (LockClient locks = LockClient.connect(SERVER.uri() + options)) {
+            assertThat(locks.lock("options").acquire().release()).isTrue();
+            assertThat(SERVER.command(Document.parse("{currentOp: 1, $all: true}"))
+                            .toJson())
+                    .contains("billing");
+        }
     }
 
     @Test

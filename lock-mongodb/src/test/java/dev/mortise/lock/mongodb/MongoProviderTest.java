@@ -17,6 +17,13 @@ class MongoProviderTest {
                     mongodb://u:hunter2@HOST/?tls=ture                     | true
                     mongodb://u:hunter2@HOST/?tlsCAFile=ca.pem             | unknown option tlsCAFile
                     mongodb://u:hunter2@HOST/?maxPoolSize=many             | maxpoolsize
+                    mongodb://HOST/?tlsAllowInvalidCertificates=true       | unknown option
+                    mongodb://HOST/?tlsinsecure=ture                       | true
+                    mongodb://HOST/?tlsinsecure=true&tlsInsecure=false     | given twice
+                    mongodb://HOST/?proxyPassword=hunter2                  | proxyHost
+                    mongodb://u@HOST/?authmechanismproperties=a:b,hunter2  | authMechanismProperties
+                    mongodb://u:hunter2@HOST/?compressors=zstd,zlib        | no library for zstd
+                    mongodb://u:hunter2@HOST/?compressors=snappy           | snappy-java
                     mongodb://u:hunter2@HOST/a.b                           | database
                     mongodb://u:hunter2@HOST/a/b                           | database
                     mongodb://u:hunter2@HOST,HOST/?directConnection=true   | Direct

@@ -1,0 +1,105 @@
+package dev.mortise.lock.mongodb;
+
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
+import static java.util.concurrent.TimeUnit.NANOSECONDS;
+
+import com.mongodb.MongoException;
+import com.mongodb.MongoInterruptedException;
+import com.mongodb.client.MongoDatabase;
+import com.mongodb.connection.ConnectionId;
+import com.mongodb.connection.ServerId;
+import com.mongodb.event.ConnectionCheckedInEvent;
+import com.mongodb.event.ConnectionCheckedOutEvent;
+import com.mongodb.event.ConnectionClosedEvent;
+import com.mongodb.event.ConnectionPoolListener;
+import com.mongodb.event.ConnectionReadyEvent;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.locks.ReentrantLock;
+import org.bson.Document;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Keeps calls off pooled connections that a firewall has silently dropped. The driver does not check a connection, but
+ * it takes the one that was used last, and closes one on which a request times out. Thread-safe.
+ */
+final class IdleConnections implements ConnectionPoolListener {
+    private static final long TRUSTED_FOR = MILLISECONDS.toNanos(1500);
+
+    private record Idle(ServerId server, long since) {}
+
+    /** By the local id, because the driver adds the server's id to a {@link ConnectionId} during the handshake. */
+    private final Map<Long, Idle> pooled = new ConcurrentHashMap<>();
+
+    private final ReentrantLock checking = new ReentrantLock();
+    private volatile @Nullable ServerId primary;
+
+    /** Pings the next connection if it has been idle, and all others if it fails. */
+    void check(MongoDatabase database, long deadline, ExecutorService threads) {
+        try {
+            if (doubtful().isEmpty() || !checking.tryLock(deadline - System.nanoTime(), NANOSECONDS)) {
+                return;
+            }
+            try {
+                if (!doubtful().isEmpty() && !ping(database, deadline)) {
+                    List<Map.Entry<Long, Idle>> others = doubtful();
+                    Callable<Boolean> ping = () -> ping(database, deadline);
+                    threads.invokeAll(Collections.nCopies(others.size(), ping));
+                    others.forEach(pooled.entrySet()::remove); // An outage must not repeat this for every call.
+                }
+            } finally {
+                checking.unlock();
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new MongoInterruptedException("interrupted", e);
+        }
+    }
+
+    /** The pooled connections to the primary, unless one of them was used lately. */
+    private List<Map.Entry<Long, Idle>> doubtful() {
+        long now = System.nanoTime();
+        List<Map.Entry<Long, Idle>> all = pooled.entrySet().stream()
+                .filter(each -> each.getValue().server().equals(primary))
+                .toList();
+        return all.stream().anyMatch(each -> now - each.getValue().since() < TRUSTED_FOR) ? List.of() : all;
+    }
+
+    private static boolean ping(MongoDatabase database, long deadline) {
+        try {
+            Requests.within((deadline - System.nanoTime()) / 4, database).runCommand(new Document("ping", 1));
+            return true;
+        } catch (MongoException e) {
+            return false; // The call itself reports a failure that lasts.
+        }
+    }
+
+    private void add(ConnectionId id) {
+        pooled.put(id.getLocalValue(), new Idle(id.getServerId(), System.nanoTime()));
+    }
+
+    @Override
+    public void connectionReady(ConnectionReadyEvent event) {
+        add(event.getConnectionId());
+    }
+
+    @Override
+    public void connectionCheckedIn(ConnectionCheckedInEvent event) {
+        add(event.getConnectionId());
+    }
+
+    @Override
+    public void connectionCheckedOut(ConnectionCheckedOutEvent event) {
+        primary = event.getConnectionId().getServerId();
+        pooled.remove(event.getConnectionId().getLocalValue());
+    }
+
+    @Override
+    public void connectionClosed(ConnectionClosedEvent event) {
+        pooled.remove(event.getConnectionId().getLocalValue());
+    }
+}
