@@ -75,6 +75,13 @@ public final class StoreAddress {
                 : ALIASES.getOrDefault(given.scheme(), given.scheme());
         Optional<BackendProvider> provider = provider(scheme);
         Set<String> known = knownOptions(provider.map(BackendProvider::options).orElse(List.of()));
+        if (UriText.MONGODB.contains(scheme)
+                && provider.filter(StoreAddress::isOurs).isPresent()) {
+            given = given.fromMongoDb(known);
+            uri = given.text();
+            options.clear();
+            more.forEach((name, value) -> add(UriText.spelling(name, known), value));
+        }
         if (OWN_JDBC.contains(scheme)) {
             requireSeparators(given, known);
             text = liftOptions(toJdbc(given, scheme), known).text();

@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.function.Predicate;
 import java.util.regex.MatchResult;
 import java.util.regex.Matcher;
@@ -19,6 +20,9 @@ import java.util.stream.Collectors;
  * It may hold secrets. Immutable.
  */
 public final class UriText {
+    /** The schemes whose URIs users copy from their MongoDB driver, which has a looser syntax. */
+    static final Set<String> MONGODB = Set.of("mongodb", "mongodb+srv");
+
     private static final Pattern SCHEME = Pattern.compile("(?i)^((?:jdbc:)?[a-z][a-z0-9+.-]*):");
     private static final Pattern SECRET_NAME = Pattern.compile("(?i)pass|pwd|secret|token$");
     private static final Pattern SECRET_VALUE =
@@ -47,7 +51,9 @@ public final class UriText {
         String text = strip(Inputs.limited("uri", Objects.requireNonNull(uri, "uri")));
         int semicolon = schemeOf(text).equals("jdbc:h2") ? text.indexOf(';') : -1;
         String[] parts = (semicolon < 0 ? text : text.substring(0, semicolon)).split("\\?", 2);
-        List<String> pairs = parts.length == 1 || parts[1].isEmpty() ? List.of() : List.of(parts[1].split("&", -1));
+        String separator = MONGODB.contains(schemeOf(text)) ? "&|;(?=[\\w-]+=)" : "&";
+        List<String> pairs =
+                parts.length == 1 || parts[1].isEmpty() ? List.of() : List.of(parts[1].split(separator, -1));
         return new UriText(strip(parts[0]), pairs, semicolon < 0 ? "" : text.substring(semicolon));
     }
 
@@ -136,6 +142,27 @@ public final class UriText {
     public UriText without(Predicate<String> name) {
         return new UriText(
                 base, pairs.stream().filter(pair -> !name.test(name(pair))).toList(), settings);
+    }
+
+    /** Writes the known options of a MongoDB URI in our syntax. Unknown ones may be parts of a password, and stay. */
+    UriText fromMongoDb(Set<String> known) {
+        List<String> strict = new ArrayList<>();
+        for (String pair : pairs) {
+            String name = spelling(name(pair), known);
+            int equals = pair.indexOf('=');
+            String written = equals > 0 && known.contains(name)
+                    ? name + pair.substring(equals).replace("@", "%40")
+                    : pair;
+            // Read preference tags may be repeated, and have no effect on locks.
+            if (!pair.isEmpty() && !strict.contains(written) && !name.equals("readPreferenceTags")) {
+                strict.add(written);
+            }
+        }
+        return new UriText(base, strict, settings);
+    }
+
+    static String spelling(String name, Set<String> known) {
+        return known.stream().filter(name::equalsIgnoreCase).findFirst().orElse(name);
     }
 
     /** Adds or replaces an option. A JDBC driver reads {@code user} itself, each in its own syntax. */

@@ -1,7 +1,5 @@
 package dev.mortise.lock.bench;
 
-import java.util.logging.Level;
-import java.util.logging.Logger;
 import dev.mortise.lock.LockClient;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
@@ -19,6 +17,8 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.logging.Level;
+import java.util.logging.Logger;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import picocli.CommandLine;

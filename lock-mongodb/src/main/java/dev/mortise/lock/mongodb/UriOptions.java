@@ -3,7 +3,6 @@ package dev.mortise.lock.mongodb;
 import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.StoreUri;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.Function;
@@ -46,18 +45,15 @@ final class UriOptions {
     private UriOptions() {}
 
     private static Stream<Option<?>> options(String names, Function<String, Option<?>> declaration) {
-        return Stream.of((names + " " + names.toLowerCase(Locale.ROOT)).split(" "))
-                .distinct()
-                .map(declaration);
+        return Stream.of(names.split(" ")).map(declaration);
     }
 
     /** The values to pass to the driver, by name. */
     static Map<String, String> forDriver(StoreUri uri) {
-        Map<String, String> values = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
+        Map<String, String> values = new TreeMap<>();
         for (Option<?> option : FOR_DRIVER) {
-            if (uri.options().containsKey(option.name())
-                    && values.put(option.name(), uri.get(option).toString()) != null) {
-                throw new IllegalArgumentException(uri + ": option " + option.name() + " is given twice");
+            if (uri.options().containsKey(option.name())) {
+                values.put(option.name(), uri.get(option).toString());
             }
         }
         values.putIfAbsent("maxIdleTimeMS", String.valueOf(IDLE_MILLIS));

@@ -138,13 +138,13 @@ class MongoBackendTest {
     @Test
     void theDriversOptionsAreAccepted() throws Exception {
         String options =
-                "?appname=billing&retrywrites=true&waitQueueTimeoutMS=1&replicaset=rs&w=0&maxStalenessSeconds=90"
-                        + "&readPreferenceTags=dc:x&compressors=zlib,zstd&zlibCompressionLevel=1&serverMonitoringMode=poll";
-        try (LockClient locks = LockClient.connect(SERVER.uri() + options)) {
+                "?appname=@billing@&retrywrites=true;wTimeoutMS=5&w=0&readPreferenceTags=&waitQueueTimeoutMS=1&replicaset=rs&w=0&maxStalenessSeconds=90"
+                        + "&readPreferenceTags=dc:x&compressors=zlib,zstd&zlibCompressionLevel=1&serverMonitoringMode=poll&";
+        try (LockClient locks = LockClient.connect(SERVER.uri() + options, Map.of("maxpoolsize", "9"))) {
             assertThat(locks.lock("options").acquire().release()).isTrue();
             assertThat(SERVER.command(Document.parse("{currentOp: 1, $all: true}"))
                             .toJson())
-                    .contains("billing");
+                    .contains("@billing@");
         }
     }
 

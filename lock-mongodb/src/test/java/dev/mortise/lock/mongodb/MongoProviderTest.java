@@ -28,6 +28,8 @@ class MongoProviderTest {
                     mongodb://u:hunter2@HOST/a/b                           | database
                     mongodb://u:hunter2@HOST,HOST/?directConnection=true   | Direct
                     mongodb://u@HOST/?authMechanismProperties=a:b,hunter2  | authMechanismProperties
+                    mongodb://u@HOST/?PASSWORD=a;hunter2=b                 | follows a password
+                    mongodb://HOST/?w=1;TLSCAFILE=ca.pem                   | unknown option
                     mongodb://:hunter2@HOST                                | needs a user
                     mongodb://u:hunter2@/app                               | host
                     mongodb+srv://u:hunter2@HOST                           | port
