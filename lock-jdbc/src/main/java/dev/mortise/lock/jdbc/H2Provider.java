@@ -39,7 +39,15 @@ public final class H2Provider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return List.of(TABLE_STRATEGY, SCHEMA, LockTable.NAME, LockTable.CREATE, CONNECTIONS, USER, PASSWORD);
+        return List.of(
+                TABLE_STRATEGY,
+                SCHEMA,
+                LockTable.NAME,
+                LockTable.CREATE,
+                LockTable.PRUNE_AFTER,
+                CONNECTIONS,
+                USER,
+                PASSWORD);
     }
 
     @Override

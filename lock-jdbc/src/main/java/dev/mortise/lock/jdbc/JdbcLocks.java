@@ -39,11 +39,12 @@ public final class JdbcLocks {
 
     private static final BackendContext CONTEXT = BackendContext.of(System::nanoTime, CALL_TIMEOUT);
     private static final String SCHEMA = "schema";
-    private static final List<String> OPTIONS =
-            List.of(SCHEMA, LockTable.NAME.name(), LockTable.CREATE.name(), ProviderOptions.CONNECTIONS.name());
-
-    /** No token is older than this, so a larger age would prune the same rows. */
-    private static final Duration LONGEST_AGE = Duration.ofDays(365 * 200);
+    private static final List<String> OPTIONS = List.of(
+            SCHEMA,
+            LockTable.NAME.name(),
+            LockTable.CREATE.name(),
+            ProviderOptions.CONNECTIONS.name(),
+            LockTable.PRUNE_AFTER.name());
 
     private JdbcLocks() {}
 
@@ -90,7 +91,8 @@ public final class JdbcLocks {
      * during a call or a renewal.
      *
      * @param dataSource the source of connections; the backend never closes it
-     * @param options {@code schema} (on MariaDB and MySQL the database), {@code table}, {@code create-table}, and
+     * @param options {@code schema} (on MariaDB and MySQL the database), {@code table}, {@code create-table},
+     *     {@code prune-after}, the age from which free rows are deleted (default {@code 1d}, or {@code off}), and
      *     {@code connections}, the most that are borrowed at once (default 8)
      * @param context the client's ticker and call timeout, which should be at most a quarter of the shortest lease
      * @throws IllegalArgumentException if an option is unknown or malformed
@@ -113,7 +115,7 @@ public final class JdbcLocks {
      */
     public static long prune(DataSource dataSource, Map<String, String> options, Duration unusedFor) {
         Duration age = age(unusedFor);
-        try (TableBackend backend = open(dataSource, withoutCreating(options), CONTEXT)) {
+        try (TableBackend backend = open(dataSource, withoutMaintenance(options), CONTEXT)) {
             return backend.prune(age);
         }
     }
@@ -133,7 +135,7 @@ public final class JdbcLocks {
             throw new IllegalArgumentException(
                     "only a database has rows to prune; " + given.scheme() + " needs no pruning");
         }
-        Map<String, String> all = withoutCreating(given.options());
+        Map<String, String> all = withoutMaintenance(given.options());
         all.remove(ProviderOptions.SESSIONS.name());
         all.put(ProviderOptions.STRATEGY.name(), StoredLayout.TABLE);
         given.user().ifPresent(user -> all.put("user", user));
@@ -145,9 +147,10 @@ public final class JdbcLocks {
         }
     }
 
-    private static Map<String, String> withoutCreating(Map<String, String> options) {
+    private static Map<String, String> withoutMaintenance(Map<String, String> options) {
         Map<String, String> all = new TreeMap<>(options);
         all.put(LockTable.CREATE.name(), "false");
+        all.put(LockTable.PRUNE_AFTER.name(), "off");
         return all;
     }
 
@@ -155,7 +158,7 @@ public final class JdbcLocks {
         if (unusedFor.compareTo(Duration.ofSeconds(1)) < 0) {
             throw new IllegalArgumentException("rows must be unused for at least a second to be pruned: " + unusedFor);
         }
-        return unusedFor.compareTo(LONGEST_AGE) > 0 ? LONGEST_AGE : unusedFor;
+        return unusedFor;
     }
 
     private static TableBackend open(DataSource dataSource, Map<String, String> options, BackendContext context) {
@@ -166,7 +169,10 @@ public final class JdbcLocks {
             }
         }
         String schema = options.get(SCHEMA);
-        LockTable table = new LockTable(value(LockTable.NAME, options), value(LockTable.CREATE, options));
+        LockTable table = new LockTable(
+                value(LockTable.NAME, options),
+                value(LockTable.CREATE, options),
+                LockTable.parseAge(value(LockTable.PRUNE_AFTER, options)));
         ApplicationSource source = new ApplicationSource(dataSource, context.callTimeout());
         return TableBackend.open(
                 switch (source.product()) {

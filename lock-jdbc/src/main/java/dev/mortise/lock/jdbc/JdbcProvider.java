@@ -33,7 +33,7 @@ public final class JdbcProvider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return List.of(TABLE_STRATEGY, LockTable.NAME, LockTable.CREATE);
+        return List.of(TABLE_STRATEGY, LockTable.NAME, LockTable.CREATE, LockTable.PRUNE_AFTER);
     }
 
     @Override

@@ -44,7 +44,15 @@ public final class MariaDbProvider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return List.of(STRATEGY, LockTable.NAME, LockTable.CREATE, SESSIONS, CONNECTIONS, USER, PASSWORD);
+        return List.of(
+                STRATEGY,
+                LockTable.NAME,
+                LockTable.CREATE,
+                LockTable.PRUNE_AFTER,
+                SESSIONS,
+                CONNECTIONS,
+                USER,
+                PASSWORD);
     }
 
     @Override

@@ -34,7 +34,15 @@ public final class MySqlProvider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return List.of(STRATEGY, LockTable.NAME, LockTable.CREATE, SESSIONS, CONNECTIONS, USER, PASSWORD);
+        return List.of(
+                STRATEGY,
+                LockTable.NAME,
+                LockTable.CREATE,
+                LockTable.PRUNE_AFTER,
+                SESSIONS,
+                CONNECTIONS,
+                USER,
+                PASSWORD);
     }
 
     @Override

@@ -42,7 +42,16 @@ public final class PostgresProvider implements BackendProvider {
 
     @Override
     public List<Option<?>> options() {
-        return List.of(STRATEGY, SCHEMA, LockTable.NAME, LockTable.CREATE, SESSIONS, CONNECTIONS, USER, PASSWORD);
+        return List.of(
+                STRATEGY,
+                SCHEMA,
+                LockTable.NAME,
+                LockTable.CREATE,
+                LockTable.PRUNE_AFTER,
+                SESSIONS,
+                CONNECTIONS,
+                USER,
+                PASSWORD);
     }
 
     @Override

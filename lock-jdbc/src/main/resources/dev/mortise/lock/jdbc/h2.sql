@@ -1,12 +1,12 @@
 -- Mortise's tables for H2 2.2 or later, format 1. Mortise creates mortise_lock from this file on first use. Run the file
 -- yourself if the application may not create tables, or if you use the other two. A client needs SELECT, INSERT and
--- UPDATE on the tables:
---   GRANT SELECT, INSERT, UPDATE ON mortise_lock TO some_user;
+-- UPDATE on the tables, and DELETE to prune mortise_lock:
+--   GRANT SELECT, INSERT, UPDATE, DELETE ON mortise_lock TO some_user;
 --
 -- Names are stored as printable ASCII. A space, a percent sign and every other UTF-8 byte are written as %XX.
 -- Times are milliseconds since 1970 by the clock of the database's machine.
 
--- One row per name. A released lock keeps its row, which stores the last token.
+-- One row per name. A released lock keeps its row, which stores the last token, until it is pruned.
 --   format    the version of this layout, 1; rows of another version are refused
 --   strategy  the strategy of the latest grant, table or advisory; either may take over a free row
 --   token     the fencing token of the latest grant

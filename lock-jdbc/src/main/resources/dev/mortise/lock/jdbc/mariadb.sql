@@ -1,13 +1,13 @@
 -- Mortise's tables for MariaDB 10.6 or later, format 1. Mortise creates mortise_lock from this file on first use. Run the
 -- file yourself (mariadb app < mariadb.sql) if the application may not create tables, or if you use the other two. A client
--- needs SELECT, INSERT and UPDATE on the tables:
---   GRANT SELECT, INSERT, UPDATE ON app.mortise_lock TO 'some_user'@'%';
+-- needs SELECT, INSERT and UPDATE on the tables, and DELETE to prune mortise_lock:
+--   GRANT SELECT, INSERT, UPDATE, DELETE ON app.mortise_lock TO 'some_user'@'%';
 --
 -- Names are stored as printable ASCII. A space, a percent sign and every other UTF-8 byte are written as %XX.
 -- Names are compared byte by byte, whatever the database's collation.
 -- Times are milliseconds since 1970 by the server's clock, independent of time zones.
 
--- One row per name. A released lock keeps its row, which stores the last token.
+-- One row per name. A released lock keeps its row, which stores the last token, until it is pruned.
 --   format    the version of this layout, 1; rows of another version are refused
 --   strategy  the strategy of the latest grant, table or advisory; either may take over a free row
 --   token     the fencing token of the latest grant

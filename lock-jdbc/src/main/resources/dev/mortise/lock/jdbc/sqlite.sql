@@ -4,7 +4,7 @@
 -- Names are stored as printable ASCII. A space, a percent sign and every other UTF-8 byte are written as %XX.
 -- Times are milliseconds since 1970 by the machine's clock.
 
--- One row per name. A released lock keeps its row, which stores the last token.
+-- One row per name. A released lock keeps its row, which stores the last token, until it is pruned.
 --   format    the version of this layout, 1; rows of another version are refused
 --   strategy  the strategy of the latest grant, table or advisory; either may take over a free row
 --   token     the fencing token of the latest grant

@@ -223,6 +223,22 @@ class ApplicationSourceTest {
     }
 
     @Test
+    void aClientPrunesOverAPoolButNotOverAConnectionThatAllThreadsShare() throws SQLException {
+        store.client().close();
+        PruningTest.addOldRows(store.adminUrl(), 3);
+        Map<String, String> options = options(Map.of("prune-after", "1s"));
+        Connection shared = store.sql();
+        try (Warnings warnings = new Warnings()) {
+            store.opened(JdbcLocks.table(source(() -> ignoringClose(shared)), options));
+            await().until(() -> warnings.containing("one connection").size() == 1);
+        }
+        assertThat(store.number("SELECT count(*) FROM mortise_lock")).isEqualTo(3);
+
+        store.opened(JdbcLocks.table(pool(store), options));
+        await().until(() -> store.number("SELECT count(*) FROM mortise_lock") == 0);
+    }
+
+    @Test
     void theTableOptionsApply() throws SQLException {
         DataSource pool = pool(store);
         assertThatThrownBy(() -> JdbcLocks.table(pool, options(Map.of("table", "locks", "create-table", "false"))))

@@ -36,7 +36,7 @@ class JdbcProviderTest {
             assertThat(provider.schemes()).containsOnlyKeys("jdbc:sqlite");
             assertThat(provider.options())
                     .extracting(Option::name)
-                    .containsExactlyInAnyOrder("strategy", "table", "create-table");
+                    .containsExactlyInAnyOrder("strategy", "table", "create-table", "prune-after");
         });
         assertThatThrownBy(() -> open("jdbc:postgresql://host/db", Map.of()))
                 .isInstanceOf(IllegalArgumentException.class)

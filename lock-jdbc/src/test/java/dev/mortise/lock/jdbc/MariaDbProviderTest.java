@@ -100,7 +100,14 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
             assertThat(provider.options())
                     .extracting(Option::name)
                     .containsExactlyInAnyOrder(
-                            "strategy", "table", "create-table", "sessions", "connections", "user", "password");
+                            "strategy",
+                            "table",
+                            "create-table",
+                            "prune-after",
+                            "sessions",
+                            "connections",
+                            "user",
+                            "password");
         });
         for (var guarantees : List.of(InnoDbDialect.GUARANTEES, MariaDbAdvisoryDialect.GUARANTEES)) {
             assertThat(guarantees.exclusionSurvives())

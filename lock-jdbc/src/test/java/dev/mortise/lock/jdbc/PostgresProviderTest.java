@@ -53,6 +53,7 @@ class PostgresProviderTest extends ServerProviderSuite<PostgresStore> {
                             "strategy",
                             "table",
                             "create-table",
+                            "prune-after",
                             "schema",
                             "sessions",
                             "connections",

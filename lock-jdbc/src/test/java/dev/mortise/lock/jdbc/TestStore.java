@@ -105,7 +105,7 @@ abstract class TestStore implements AutoCloseable {
     /** Long enough for a busy machine. A test of a timeout sets a shorter one. */
     static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
 
-    static final LockTable TABLE = new LockTable(LockTable.DEFAULT_NAME, true);
+    static final LockTable TABLE = new LockTable(LockTable.DEFAULT_NAME, true, null);
     static final int SESSIONS = Integer.parseInt(ProviderOptions.SESSIONS.fallback());
     static final Duration LEASE = Duration.ofSeconds(30);
     private static final AtomicLong OWNERS = new AtomicLong();

@@ -135,6 +135,7 @@ final class AdvisoryAcquisition {
         if (!claims.tryAdmit(state)) {
             return rows.acquire(claim, Duration.ofNanos(Math.max(0, patienceEnd.left())));
         }
+        rows.onAcquire();
         Backoff backoff = AdvisorySessions.backoff();
         SQLException busy = null;
         while (true) {

@@ -82,6 +82,13 @@ public final class ApplicationSource implements ConnectionSource {
         }
     }
 
+    @Override
+    public boolean sharesOneConnection() throws SQLException {
+        try (Connection connection = connect(FIRST_BORROW_TIMEOUT.toNanos())) {
+            return Drivers.physical(connection) != null && !isExclusive(connection);
+        }
+    }
+
     /** Borrows a second connection while this one is out, and compares the driver's own objects. */
     @Override
     public boolean isExclusive(Connection connection) {

@@ -19,6 +19,11 @@ public interface ConnectionSource {
         return Duration.ZERO;
     }
 
+    /** Whether all threads are known to get the same connection. Sends no statement. */
+    default boolean sharesOneConnection() throws SQLException {
+        return false;
+    }
+
     /** Whether this connection has no other borrower, so that a transaction open in it must be the pool's. */
     default boolean isExclusive(Connection connection) {
         return false;

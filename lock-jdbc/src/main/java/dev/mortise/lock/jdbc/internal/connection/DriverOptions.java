@@ -32,6 +32,7 @@ public final class DriverOptions {
                             "connections",
                             "table",
                             "create-table",
+                            "prune-after",
                             "user",
                             "password",
                             "password-file"),

@@ -7,11 +7,13 @@ import dev.mortise.lock.jdbc.internal.connection.Query;
 import dev.mortise.lock.jdbc.internal.sql.Listing;
 import dev.mortise.lock.jdbc.internal.sql.LockStatements;
 import dev.mortise.lock.jdbc.internal.sql.Marks;
+import dev.mortise.lock.jdbc.internal.sql.Pages;
 import dev.mortise.lock.jdbc.internal.sql.Pruning;
 import dev.mortise.lock.jdbc.internal.sql.StatementTexts;
 import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
 import dev.mortise.lock.spi.Grant;
 import java.util.List;
+import java.util.function.UnaryOperator;
 
 /** H2's statements for one lock table. */
 final class H2Statements implements LockStatements {
@@ -61,11 +63,21 @@ final class H2Statements implements LockStatements {
         String clamp = "SELECT 1 FROM FINAL TABLE (UPDATE " + table + " l SET until_ms = " + until("l.lease_ms")
                 + " WHERE l.name = ? AND l.owner = ? AND " + KNOWN_ROW + " AND l.until_ms > " + until("l.lease_ms")
                 + ")";
-        // Names are compared as bytes, because the database may have a collation. Some compatibility modes have no
-        // LIMIT.
-        Listing listing = Listing.of(table, NOW, "STRINGTOUTF8(name)", "STRINGTOUTF8(?)", "FETCH FIRST ? ROWS ONLY");
+        // Some compatibility modes have no LIMIT.
+        Pages pages = new Pages(table, "?", "OFFSET " + Pages.ROWS + " ROWS FETCH FIRST ROW ONLY");
+        Listing listing = new Listing(pages, NOW, "STRINGTOUTF8", UnaryOperator.identity());
+        String unused = Pruning.unused(NOW).replace("?", "?2");
+        String prune = "MERGE INTO " + table + " l USING (SELECT name AS n FROM " + table + " WHERE name = ANY(?1) AND "
+                + unused + " FOR UPDATE SKIP LOCKED) q ON l.name = q.n WHEN MATCHED AND " + unused + " THEN DELETE";
         texts = new StatementTexts(
-                acquire, lookUp, release, adopt, clamp, Pruning.of(table, NOW, "?"), Marks.of(table, "?"), listing);
+                acquire,
+                lookUp,
+                release,
+                adopt,
+                clamp,
+                new Pruning(pages, NOW, prune, names -> names.toArray(String[]::new)),
+                Marks.of(table, "?"),
+                listing);
     }
 
     @Override

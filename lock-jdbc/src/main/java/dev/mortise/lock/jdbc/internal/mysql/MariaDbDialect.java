@@ -28,13 +28,13 @@ public class MariaDbDialect extends InnoDbDialect {
 
     /**
      * The settings that every statement needs: UTC, assignments from left to right (SIMULTANEOUS_ASSIGNMENT, part of
-     * the ORACLE mode, changes that), no row limit, and lock waits of one second. NO_BACKSLASH_ESCAPES must stay as it
+     * the ORACLE mode, changes that), no row limits, and lock waits of one second. NO_BACKSLASH_ESCAPES must stay as it
      * is, because the driver quotes the next statement by the mode of the last response.
      */
     private static final String SETTINGS =
             "time_zone='+00:00', sql_mode=IF(FIND_IN_SET('NO_BACKSLASH_ESCAPES', @@sql_mode),"
                     + " 'STRICT_ALL_TABLES,NO_BACKSLASH_ESCAPES', 'STRICT_ALL_TABLES'), sql_select_limit=18446744073709551615,"
-                    + " innodb_lock_wait_timeout=1, lock_wait_timeout=1";
+                    + " sql_safe_updates=0, innodb_lock_wait_timeout=1, lock_wait_timeout=1";
 
     /** The longest wait for a lock, in milliseconds. */
     private static final long LOCK_WAIT = 1000;

@@ -4,10 +4,12 @@ import static dev.mortise.lock.jdbc.internal.sql.StoredLayout.FORMAT;
 
 import dev.mortise.lock.jdbc.internal.connection.PreparedConnection;
 import dev.mortise.lock.jdbc.internal.connection.Query;
+import dev.mortise.lock.jdbc.internal.sql.Json;
 import dev.mortise.lock.jdbc.internal.sql.Listing;
 import dev.mortise.lock.jdbc.internal.sql.LockStatements;
 import dev.mortise.lock.jdbc.internal.sql.LockTable;
 import dev.mortise.lock.jdbc.internal.sql.Marks;
+import dev.mortise.lock.jdbc.internal.sql.Pages;
 import dev.mortise.lock.jdbc.internal.sql.Pruning;
 import dev.mortise.lock.jdbc.internal.sql.StatementTexts;
 import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
@@ -155,15 +157,21 @@ public final class MariaDbStatements implements LockStatements {
         String clamp = insert + same + until("l.lease_ms") + mine + " AND l.until_ms > " + until("l.lease_ms")
                 + " FOR UPDATE ON DUPLICATE KEY UPDATE until_ms = VALUES(until_ms) RETURNING 1";
         Marks marks = Marks.of(table, ascii("?"), REFUSE_READ_ONLY + " = 0");
+        Pages pages = new Pages(table, ascii("?"));
+        // DELETE has no SKIP LOCKED. The LIMIT keeps the subquery that has it from being merged into the join.
+        String prune = "DELETE " + table + " FROM (SELECT l.name AS n, l.token AS t FROM JSON_TABLE(CONVERT(? USING utf8mb4),"
+                + " '$[*]' COLUMNS (n varchar(1536) PATH '$')) a STRAIGHT_JOIN " + row + " ON l.name = " + ascii("a.n")
+                + " WHERE " + Pruning.unused(NOW) + " LIMIT " + Pruning.STEP + skipLocked + ") q STRAIGHT_JOIN " + table
+                + " FORCE INDEX (PRIMARY) ON name = q.n AND token = q.t";
         texts = new StatementTexts(
                 acquire,
                 lookUp,
                 release,
                 adopt,
                 clamp,
-                Pruning.of(table, NOW, ascii("?")),
+                new Pruning(pages, NOW, prune, Json::array),
                 new Marks(marks.raise(), onPrimary(marks.read()), marks.insert(), marks.confirm()),
-                new Listing(onPrimary(Listing.of(table, NOW, ascii("?")).query())));
+                new Listing(pages, NOW, null, MariaDbStatements::onPrimary));
         batches = new InnoDbBatches(this, strategy, mysql);
     }
 
@@ -238,11 +246,7 @@ public final class MariaDbStatements implements LockStatements {
 
     /** Returns one row of {@link #REQUESTED}. */
     static String json(String name, String owner, long number) {
-        return "[" + jsonString(name) + "," + jsonString(owner) + "," + number + "]";
-    }
-
-    private static String jsonString(String value) {
-        return '"' + value.replace("\\", "\\\\").replace("\"", "\\\"") + '"';
+        return "[" + Json.string(name) + "," + Json.string(owner) + "," + number + "]";
     }
 
     @Override

@@ -6,6 +6,7 @@ import dev.mortise.lock.jdbc.internal.connection.Query;
 import dev.mortise.lock.jdbc.internal.sql.Listing;
 import dev.mortise.lock.jdbc.internal.sql.LockStatements;
 import dev.mortise.lock.jdbc.internal.sql.Marks;
+import dev.mortise.lock.jdbc.internal.sql.Pages;
 import dev.mortise.lock.jdbc.internal.sql.Pruning;
 import dev.mortise.lock.jdbc.internal.sql.StatementTexts;
 import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
@@ -95,15 +96,21 @@ public final class PostgresStatements implements LockStatements {
                 + " WHERE l.name = q.name AND l.owner = q.owner AND " + knownRow
                 + " AND l.until_ms > " + until("l.lease_ms")
                 + " RETURNING 1";
+        Pages pages = new Pages(table, "?");
+        // The commit waits for neither disk nor standby, because it would keep the rows locked meanwhile.
+        String prune = "DELETE FROM " + table + " WHERE name = ANY (ARRAY(SELECT m.name FROM unnest(?::text[]) AS q(n),"
+                + " LATERAL (SELECT name FROM " + table + " WHERE name = q.n AND " + Pruning.unused(NOW)
+                + " FOR UPDATE SKIP LOCKED) m))"
+                + " AND set_config('synchronous_commit', 'off', true) IS NOT NULL";
         texts = new StatementTexts(
                 acquire,
                 lookUp,
                 release,
                 adopt,
                 clamp,
-                Pruning.of(table, NOW, "?"),
+                new Pruning(pages, NOW, prune, names -> names.toArray(String[]::new)),
                 Marks.of(table, "?", DURABLE + " IS NOT NULL"),
-                Listing.of(table, NOW, "?"));
+                new Listing(pages, NOW));
         batches = new PostgresBatches(this, table);
     }
 

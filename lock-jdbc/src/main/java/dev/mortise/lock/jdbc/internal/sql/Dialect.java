@@ -15,6 +15,8 @@ public interface Dialect extends SessionFactory {
 
     SqlErrors errors();
 
+    LockTable lockTable();
+
     /** Returns the statements, which are available after the first {@link #open} and do not change. */
     LockStatements statements();
 }

@@ -1,58 +1,67 @@
 package dev.mortise.lock.jdbc.internal.sql;
 
+import dev.mortise.lock.jdbc.internal.connection.Query;
 import dev.mortise.lock.spi.Holder;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.UnaryOperator;
+import org.jspecify.annotations.Nullable;
 
 /**
- * The query for the held locks with a prefix. It compares a range of names, so no character of the prefix is special.
+ * Finds the held locks with a prefix, page by page. It compares a range of names, so no character of the prefix is special.
  *
- * @param query takes the first name, the exclusive end and the limit. Returns the columns of
- *     {@link StatementTexts#lookUp}, then the name
+ * @param now the database's clock in milliseconds
+ * @param toBytes the SQL function that makes names compare byte by byte, or null if the table's index does
+ * @param routed adapts a query so that it reaches the primary
  */
-public record Listing(String query) {
-    /**
-     * Builds the query for a table.
-     *
-     * @param now the database's clock in milliseconds
-     * @param text a parameter that compares as the column does
-     */
-    public static Listing of(String table, String now, String text) {
-        return of(table, now, "name", text, "LIMIT ?");
-    }
+public record Listing(Pages pages, String now, @Nullable String toBytes, UnaryOperator<String> routed) {
+    private static final String OPERATION = "list locks";
 
-    /**
-     * Builds the query for a database with its own collation or row limit syntax.
-     *
-     * @param name the name column as an expression that compares byte by byte
-     */
-    public static Listing of(String table, String now, String name, String text, String limit) {
-        return new Listing("SELECT format, strategy, owner, token, lease_ms, until_ms - " + now + " AS rest, name FROM "
-                + table
-                + " WHERE " + name + " >= " + text + " AND " + name + " < " + text + " AND "
-                + StoredLayout.isLockRow("")
-                + " AND owner IS NOT NULL AND until_ms > " + now + " ORDER BY name " + limit);
+    public Listing(Pages pages, String now) {
+        this(pages, now, null, UnaryOperator.identity());
     }
 
     public Map<String, Holder> run(TableConnections connections, String prefix, int limit) {
-        String start = StoredLayout.encode(prefix);
-        List<Map.Entry<String, Holder>> rows = connections.uninterrupted(
-                "list locks",
-                TableConnections.Effect.NONE,
-                (db, since) -> db.query(
-                        query,
-                        row -> Map.entry(StoredLayout.decode(row.getString(7)), new Row(row).holder()),
-                        start.isEmpty() ? StoredLayout.FIRST : start,
-                        start + StoredLayout.END,
-                        limit));
+        String encoded = StoredLayout.encode(prefix);
+        String start = encoded.isEmpty() ? StoredLayout.FIRST : encoded;
+        String end = encoded + StoredLayout.END;
+        // Under a collation, names with the prefix can be anywhere in the index.
+        String from = toBytes == null ? start : null;
+        String last = toBytes == null ? end : null;
         Map<String, Holder> found = new LinkedHashMap<>();
-        for (Map.Entry<String, Holder> row : rows) {
-            // An unpaired surrogate in the prefix is encoded as a question mark.
-            if (row.getKey().startsWith(prefix)) {
-                found.put(row.getKey(), row.getValue());
+        do {
+            String next = pages.next(connections, OPERATION, from, last);
+            Query query = held(from, next == null ? last : next, start, end);
+            List<Map.Entry<String, Holder>> rows = connections.uninterrupted(
+                    OPERATION,
+                    TableConnections.Effect.NONE,
+                    (db, since) -> db.query(query, row -> Map.entry(row.getString(7), new Row(row).holder())));
+            rows.sort(Map.Entry.comparingByKey());
+            for (Map.Entry<String, Holder> row : rows) {
+                String name = StoredLayout.decode(row.getKey());
+                // An unpaired surrogate in the prefix is encoded as a question mark.
+                if (name.startsWith(prefix) && found.size() < limit) {
+                    found.put(name, row.getValue());
+                }
             }
-        }
+            from = next;
+        } while (from != null && found.size() < limit);
         return found;
+    }
+
+    private Query held(@Nullable String from, @Nullable String to, String start, String end) {
+        String columns = "format, strategy, owner, token, lease_ms, until_ms - " + now + " AS rest, name";
+        String live = "owner IS NOT NULL AND " + StoredLayout.isLockRow("") + " AND until_ms > " + now;
+        Query query = toBytes == null
+                ? pages.select(columns, from, to, live)
+                : pages.select(
+                        columns,
+                        from,
+                        to,
+                        live + " AND %1$s(name) >= %1$s(?) AND %1$s(name) < %1$s(?)".formatted(toBytes),
+                        start,
+                        end);
+        return new Query(routed.apply(query.sql()), query.parameters());
     }
 }

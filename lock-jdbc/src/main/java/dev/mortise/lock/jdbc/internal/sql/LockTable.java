@@ -1,16 +1,21 @@
 package dev.mortise.lock.jdbc.internal.sql;
 
+import dev.mortise.lock.internal.Durations;
 import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.jdbc.internal.connection.Refusal;
 import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.StoreUri;
+import java.time.Duration;
+import org.jspecify.annotations.Nullable;
 
 /**
- * The name of the lock table, and whether a client creates it.
+ * The name of the lock table, and how a client maintains it.
  *
  * @param name a plain SQL identifier, whose case each database treats as it does without quotes
+ * @param pruneAfter the age from which a running client deletes free rows, or null if it deletes none
  */
-public record LockTable(String name, boolean create) {
+public record LockTable(
+        String name, boolean create, @Nullable Duration pruneAfter) {
     /** The table's name in the bundled DDL. */
     public static final String DEFAULT_NAME = "mortise_lock";
 
@@ -18,6 +23,9 @@ public record LockTable(String name, boolean create) {
             Option.text("table", DEFAULT_NAME, "The lock table; the same for all clients that share locks.");
     public static final Option<Boolean> CREATE =
             Option.flag("create-table", true, "Whether to create the lock table if it is missing.");
+
+    public static final Option<String> PRUNE_AFTER = Option.text(
+            "prune-after", "1d", "How long after its last grant a free row is deleted: a duration, or off.");
 
     public LockTable {
         if (!name.matches("[A-Za-z_]\\w{0,62}")) {
@@ -28,7 +36,22 @@ public record LockTable(String name, boolean create) {
     }
 
     public static LockTable of(StoreUri uri) {
-        return new LockTable(uri.get(NAME), uri.get(CREATE));
+        return new LockTable(uri.get(NAME), uri.get(CREATE), parseAge(uri.get(PRUNE_AFTER)));
+    }
+
+    /** Parses a value of {@link #PRUNE_AFTER}. */
+    public static @Nullable Duration parseAge(String text) {
+        // YAML turns an unquoted off into false.
+        if (text.strip().matches("(?i)off|false")) {
+            return null;
+        }
+        Duration age = Durations.parse(text.strip());
+        if (age == null || age.compareTo(Duration.ofSeconds(1)) < 0) {
+            throw new IllegalArgumentException(
+                    "option prune-after must be off, or a duration of at least 1s such as 30m or 7d: "
+                            + Inputs.shown(text));
+        }
+        return age;
     }
 
     /**

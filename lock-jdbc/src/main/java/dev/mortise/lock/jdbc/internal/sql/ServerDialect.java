@@ -43,6 +43,11 @@ public abstract class ServerDialect implements Dialect {
     }
 
     @Override
+    public final LockTable lockTable() {
+        return lockTable;
+    }
+
+    @Override
     public final String store() {
         return source.store();
     }

@@ -106,6 +106,11 @@ public final class SqliteDialect implements Dialect {
     }
 
     @Override
+    public LockTable lockTable() {
+        return lockTable;
+    }
+
+    @Override
     public String store() {
         return store;
     }

@@ -4,10 +4,12 @@ import static dev.mortise.lock.jdbc.internal.sql.StoredLayout.FORMAT;
 import static dev.mortise.lock.jdbc.internal.sql.StoredLayout.TABLE;
 
 import dev.mortise.lock.jdbc.internal.connection.Query;
+import dev.mortise.lock.jdbc.internal.sql.Json;
 import dev.mortise.lock.jdbc.internal.sql.Listing;
 import dev.mortise.lock.jdbc.internal.sql.LockStatements;
 import dev.mortise.lock.jdbc.internal.sql.LockTable;
 import dev.mortise.lock.jdbc.internal.sql.Marks;
+import dev.mortise.lock.jdbc.internal.sql.Pages;
 import dev.mortise.lock.jdbc.internal.sql.Pruning;
 import dev.mortise.lock.jdbc.internal.sql.StatementTexts;
 import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
@@ -70,15 +72,18 @@ public final class SqliteStatements implements LockStatements {
 
     SqliteStatements(String table) {
         this.table = table;
+        Pages pages = new Pages(table, "?");
+        String prune =
+                "DELETE FROM " + table + " WHERE name IN (SELECT value FROM json_each(?)) AND " + Pruning.unused(NOW);
         texts = new StatementTexts(
                 withTable(ACQUIRE),
                 withTable(LOOK),
                 withTable(RELEASE),
                 withTable(ADOPT),
                 withTable(CLAMP),
-                Pruning.of(table, NOW, "?"),
+                new Pruning(pages, NOW, prune, Json::array),
                 Marks.of(table, "?"),
-                Listing.of(table, NOW, "?"));
+                new Listing(pages, NOW));
     }
 
     private String withTable(String sql) {

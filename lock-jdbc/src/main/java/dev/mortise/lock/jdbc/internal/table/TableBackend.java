@@ -2,6 +2,7 @@ package dev.mortise.lock.jdbc.internal.table;
 
 import dev.mortise.lock.jdbc.internal.connection.SessionSource;
 import dev.mortise.lock.jdbc.internal.sql.Dialect;
+import dev.mortise.lock.jdbc.internal.sql.Pruner;
 import dev.mortise.lock.jdbc.internal.sql.Row;
 import dev.mortise.lock.jdbc.internal.sql.ServerDialect;
 import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
@@ -38,6 +39,7 @@ public final class TableBackend implements LockBackend {
     private final Batches batches;
     private final TableAcquisition acquisition;
     private final TableRenewalBatch renewal;
+    private final Pruner pruner;
     private final Duration callTimeout;
 
     public TableBackend(Dialect dialect, BackendContext context, SessionSource source, int sessions) {
@@ -47,6 +49,7 @@ public final class TableBackend implements LockBackend {
         batches = new Batches(dialect, connections, callTimeout);
         acquisition = new TableAcquisition(dialect, connections, batches);
         renewal = new TableRenewalBatch(dialect, connections);
+        pruner = new Pruner(dialect, connections);
     }
 
     /** Connects at once, so that a misconfigured database fails here. */
@@ -66,6 +69,7 @@ public final class TableBackend implements LockBackend {
             if (dialect instanceof ServerDialect) {
                 probeStatements();
             }
+            pruner.start(callTimeout);
             return this;
         } catch (RuntimeException e) {
             close();
@@ -94,6 +98,11 @@ public final class TableBackend implements LockBackend {
         return dialect.statements().texts().pruning().run(connections, unusedFor);
     }
 
+    /** Counts an acquire, so that pruning keeps up with the rows that this client adds. */
+    public void onAcquire() {
+        pruner.onAcquire();
+    }
+
     /** For tests: how many names are remembered as held. */
     public int remembered() {
         return acquisition.remembered();
@@ -117,6 +126,7 @@ public final class TableBackend implements LockBackend {
 
     @Override
     public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
+        onAcquire();
         return acquisition.acquire(claim, patience);
     }
 
@@ -175,6 +185,7 @@ public final class TableBackend implements LockBackend {
 
     @Override
     public void close() {
+        pruner.close();
         connections.close();
         batches.close();
     }
