@@ -88,6 +88,10 @@
     <skipTests>false</skipTests>
     <!-- Options for the JVM that runs the tests; the profile below adds to them. -->
     <argLine/>
+    <agroal.version>2.8</agroal.version>
+    <narayana.version>7.3.4.Final</narayana.version>
+    <narayana-logging.version>3.6.1.Final</narayana-logging.version>
+    <narayana-jta-api.version>2.0.1</narayana-jta-api.version>
   </properties>
 
   <dependencyManagement>

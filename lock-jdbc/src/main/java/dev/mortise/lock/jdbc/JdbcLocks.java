@@ -85,7 +85,7 @@ public final class JdbcLocks {
      * settings that it had. Neither waiting for nor holding a lock keeps a connection. Leave room in the pool: if the
      * work under a lock takes all connections, the lease cannot be renewed.
      *
-     * <p>Connections are borrowed on Mortise's own threads, within the call timeout. The DataSource therefore sees
+     * <p>Connections are borrowed and used on Mortise's own threads, within the call timeout. The DataSource therefore sees
      * neither the caller's transaction nor its tenant, and a routing DataSource uses its default target. If it gives
      * all threads one connection, calls fail while a transaction is open in it, and the application must not use it
      * during a call or a renewal.

@@ -6,16 +6,24 @@ import static dev.mortise.lock.jdbc.TestStore.context;
 import static dev.mortise.lock.jdbc.TestStore.granted;
 import static dev.mortise.lock.jdbc.TestStore.proxy;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 import static org.awaitility.Awaitility.await;
 
+import com.arjuna.ats.arjuna.common.arjPropertyManager;
+import com.arjuna.ats.internal.jta.transaction.arjunacore.TransactionSynchronizationRegistryImple;
 import com.mchange.v2.c3p0.ComboPooledDataSource;
 import com.zaxxer.hikari.HikariDataSource;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.jdbc.internal.connection.Drivers;
+import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.TcpProxy;
+import io.agroal.api.AgroalDataSource;
+import io.agroal.api.configuration.supplier.AgroalDataSourceConfigurationSupplier;
+import io.agroal.narayana.NarayanaTransactionIntegration;
+import jakarta.transaction.TransactionManager;
 import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.DriverManager;
@@ -54,17 +62,18 @@ class BorrowedConnectionTest {
         HIKARI,
         TOMCAT,
         DBCP,
-        C3P0
+        C3P0,
+        AGROAL
     }
 
     private final Deque<AutoCloseable> open = new ArrayDeque<>();
     private TestStore.Kind kind;
     private TcpProxy network;
     private DataSource pool;
+    private TestStore store;
 
     static Stream<Arguments> setups() {
-        return TestStore.Kind.matching("POSTGRESQL|MARIADB|MYSQL|H2")
-                .flatMap(kind -> Stream.of(Pool.values()).map(pool -> Arguments.of(kind, pool)));
+        return kinds().flatMap(kind -> Stream.of(Pool.values()).map(pool -> Arguments.of(kind, pool)));
     }
 
     @AfterEach
@@ -77,7 +86,7 @@ class BorrowedConnectionTest {
     /** Sessions start with settings that differ from those that Mortise needs. */
     private Map<String, String> start(TestStore.Kind kind, Pool type, String isolation) throws Exception {
         this.kind = kind;
-        TestStore store = kind.open(Path.of("unused"));
+        store = kind.open(Path.of("unused"));
         open.push(store);
         String url = store.adminUrl();
         String port = url.replaceFirst(".*127\\.0\\.0\\.1:(\\d+).*", "$1");
@@ -123,6 +132,15 @@ class BorrowedConnectionTest {
                 open.push(dbcp);
                 return dbcp;
             }
+            case AGROAL -> {
+                AgroalDataSource agroal = AgroalDataSource.from(new AgroalDataSourceConfigurationSupplier()
+                        .connectionPoolConfiguration(settings -> settings.maxSize(1)
+                                .transactionIntegration(new NarayanaTransactionIntegration(
+                                        transactions(), new TransactionSynchronizationRegistryImple()))
+                                .connectionFactoryConfiguration(factory -> factory.jdbcUrl(url))));
+                open.push(agroal);
+                return agroal;
+            }
             default -> {
                 ComboPooledDataSource c3p0 = new ComboPooledDataSource();
                 c3p0.setJdbcUrl(url);
@@ -133,6 +151,20 @@ class BorrowedConnectionTest {
                 return c3p0;
             }
         }
+    }
+
+    private static TransactionManager transactions() {
+        // The status manager would listen on a port, and write into the working directory.
+        arjPropertyManager.getCoordinatorEnvironmentBean().setTransactionStatusManagerEnable(false);
+        return com.arjuna.ats.jta.TransactionManager.transactionManager();
+    }
+
+    /** Fails if the pool has lost its only connection, for which most pools would wait for ever. */
+    private void assertFullCapacity() {
+        await("the pool's connection")
+                .pollDelay(Duration.ZERO)
+                .atMost(Duration.ofSeconds(15))
+                .untilAsserted(() -> pool.getConnection().close());
     }
 
     private static String echo(Connection connection) throws SQLException {
@@ -147,6 +179,7 @@ class BorrowedConnectionTest {
 
     /** Returns the settings of the pool's connection, as the driver and the server report them. */
     private Map<String, String> state() {
+        assertFullCapacity();
         Map<String, String> state = new TreeMap<>();
         try (Connection connection = pool.getConnection()) {
             // This must be the first query, because any other response would repair the driver's quoting.
@@ -246,6 +279,68 @@ class BorrowedConnectionTest {
             }
             assertThat(stalls).isPositive();
         }
+    }
+
+    @ParameterizedTest
+    @MethodSource("setups")
+    void anEndedSessionAnInterruptOrAnErrorLeavesThePoolUsable(TestStore.Kind kind, Pool type) throws Exception {
+        Map<String, String> options = start(kind, type, "SERIALIZABLE");
+        Map<String, String> before = state();
+        try (LockBackend client = JdbcLocks.table(pool, options, context(Duration.ofSeconds(20)))) {
+            endSession();
+            Throwable unused = catchThrowable(() -> acquire(client, claim("a")));
+            assertThat(state()).as("after the session has ended").isEqualTo(before);
+
+            Grant grant = granted(client, claim("b"));
+            Thread.currentThread().interrupt();
+            assertThat(client.release(grant.claim())).isTrue();
+            assertThat(Thread.interrupted()).isTrue();
+            assertThat(state()).as("after an interrupt").isEqualTo(before);
+
+            store.change("DROP TABLE mortise_lock");
+            assertThatThrownBy(() -> acquire(client, claim("c"))).isInstanceOf(LockStoreException.class);
+            assertFullCapacity();
+        }
+    }
+
+    private void endSession() throws SQLException {
+        String end;
+        try (Connection connection = pool.getConnection()) {
+            end = ManagedServer.text(
+                    connection,
+                    switch (kind) {
+                        case POSTGRESQL ->
+                            "SELECT CONCAT('SELECT pg_terminate_backend(', pg_backend_pid(), ', 10000)')";
+                        case H2 -> "SELECT CONCAT('CALL ABORT_SESSION(', SESSION_ID(), ')')";
+                        default -> "SELECT CONCAT('KILL ', CONNECTION_ID())";
+                    });
+        }
+        JdbcTransactionLock.execute(store.sql(), end);
+    }
+
+    static Stream<TestStore.Kind> kinds() {
+        return TestStore.Kind.matching("POSTGRESQL|MARIADB|MYSQL|H2");
+    }
+
+    @ParameterizedTest
+    @MethodSource("kinds")
+    void locksStayOutsideTheCallersJtaTransaction(TestStore.Kind kind) throws Exception {
+        Map<String, String> options = start(kind, Pool.AGROAL, "SERIALIZABLE");
+        AgroalDataSource agroal = (AgroalDataSource) pool;
+        agroal.getConfiguration().connectionPoolConfiguration().setMaxSize(2);
+        store.change("CREATE TABLE work (n INT)");
+        transactions().begin();
+        try (Connection callers = pool.getConnection();
+                LockBackend client = JdbcLocks.table(pool, options, context(Duration.ofSeconds(20)))) {
+            JdbcTransactionLock.execute(callers, "INSERT INTO work VALUES (1)");
+            Operations.runAll(client, this::assertFullCapacity);
+            granted(client, claim("kept"));
+        } finally {
+            transactions().rollback();
+        }
+
+        assertThat(store.number("SELECT count(*) FROM work")).isZero();
+        assertThat(store.client().holder("kept")).isPresent();
     }
 
     private static Connection beforeEachRequest(Connection connection, Runnable action) {

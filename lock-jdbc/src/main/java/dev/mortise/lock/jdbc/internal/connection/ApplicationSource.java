@@ -27,15 +27,17 @@ public final class ApplicationSource implements ConnectionSource {
     /** Connects at once, to learn which database it is. */
     public ApplicationSource(DataSource dataSource, Duration callTimeout) {
         this.dataSource = Objects.requireNonNull(dataSource, "dataSource");
+        if (SEVERAL_HOSTS.matcher(OwnThreads.call(() -> url(callTimeout))).matches()) {
+            System.getLogger(ApplicationSource.class.getName())
+                    .log(
+                            System.Logger.Level.WARNING,
+                            "the DataSource has several hosts; if two of them take writes, a lock can have two holders");
+        }
+    }
+
+    private String url(Duration callTimeout) {
         try (Connection connection = connect(Math.max(FIRST_BORROW_TIMEOUT.toNanos(), callTimeout.toNanos()))) {
-            if (SEVERAL_HOSTS
-                    .matcher(String.valueOf(connection.getMetaData().getURL()))
-                    .matches()) {
-                System.getLogger(ApplicationSource.class.getName())
-                        .log(
-                                System.Logger.Level.WARNING,
-                                "the DataSource has several hosts; if two of them take writes, a lock can have two holders");
-            }
+            return String.valueOf(connection.getMetaData().getURL());
         } catch (SQLException e) {
             throw new LockStoreException(
                     "a database by the application's DataSource",

@@ -1,6 +1,7 @@
 package dev.mortise.lock.jdbc.internal.connection;
 
 import java.sql.SQLException;
+import java.util.function.Supplier;
 
 /** Sessions on the application's connections, each given back after one call. */
 public final class BorrowedSessions implements SessionSource {
@@ -16,6 +17,12 @@ public final class BorrowedSessions implements SessionSource {
         PreparedConnection db = new PreparedConnection(factory.open(reopening, nanos));
         reopening = true;
         return db;
+    }
+
+    /** A pool that knows JTA refuses or enlists a connection that is used on a thread with a transaction. */
+    @Override
+    public <T> T call(Supplier<T> work) {
+        return OwnThreads.call(work);
     }
 
     @Override

@@ -12,16 +12,12 @@ import java.util.Properties;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.Executor;
 import java.util.concurrent.Semaphore;
-import java.util.concurrent.SynchronousQueue;
-import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Gets connections from a driver or a pool under one time limit, on other threads. Drivers limit each step and address
- * separately, and pools have their own limits. The threads inherit no thread-local state, so a DataSource cannot route by
- * the caller's tenant or return the caller's transaction.
+ * Gets connections from a driver or a pool under one time limit, on {@link OwnThreads}. Drivers limit each step and address
+ * separately, and pools have their own limits.
  *
  * <p>A connection that comes too late serves the next call, or an overloaded server would serve nobody. Each call starts
  * its own attempt all the same, because an earlier one may never end. Thread-safe.
@@ -46,13 +42,6 @@ public final class Connector {
     private static final int ATTEMPTS_PER_BORROW = 4;
 
     private static final long SHORTEST_ATTEMPT = TimeUnit.MILLISECONDS.toNanos(250);
-
-    private static final Executor THREADS =
-            new ThreadPoolExecutor(0, Integer.MAX_VALUE, 1, TimeUnit.SECONDS, new SynchronousQueue<>(), task -> {
-                Thread thread = new Thread(null, task, "mortise-jdbc-connect", 0, false);
-                thread.setDaemon(true);
-                return thread;
-            });
 
     /**
      * How long a late connection is kept: enough for the caller to retry after its timeout, and no longer than an idle
@@ -152,7 +141,7 @@ public final class Connector {
             return;
         }
         try {
-            THREADS.execute(() -> {
+            OwnThreads.POOL.execute(() -> {
                 try {
                     give(source.call(), caller);
                 } catch (Throwable e) {

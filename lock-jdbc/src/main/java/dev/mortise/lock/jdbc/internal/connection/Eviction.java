@@ -7,17 +7,26 @@ import java.sql.Statement;
 /** Makes the application's pool discard a connection. JDBC's {@code abort} alone leaves it in several pools. */
 final class Eviction {
     private static final String TOMCAT = "org.apache.tomcat.jdbc.pool.PooledConnection";
+    private static final String AGROAL_WRAPPER = "io.agroal.pool.wrapper.ConnectionWrapper";
+    private static final String AGROAL_HANDLER = "io.agroal.pool.ConnectionHandler";
 
     private Eviction() {}
 
     /** The caller must still close the connection. */
     static void evict(Connection connection) {
         Connection physical = Drivers.physical(connection);
+        // By default Agroal treats no error as fatal.
+        Object agroal = Drivers.invoke(connection, AGROAL_WRAPPER, "getHandler");
+        Drivers.invoke(agroal, AGROAL_HANDLER, "setFlushOnly");
         try {
-            connection.abort(Runnable::run);
-            if (physical != null && !physical.isClosed()) {
+            if (physical != null) {
+                physical.abort(Runnable::run);
                 // H2 ignores abort.
                 physical.close();
+            } else if (agroal == null && !connection.isClosed()) {
+                // The last resort: an aborted wrapper may ignore close, as Agroal's does, and keep its place in the
+                // pool.
+                connection.abort(Runnable::run);
             }
         } catch (SQLException | RuntimeException e) {
             System.getLogger(Eviction.class.getName()).log(System.Logger.Level.DEBUG, "abort", e);

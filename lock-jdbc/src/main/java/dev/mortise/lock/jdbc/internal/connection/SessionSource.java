@@ -1,6 +1,7 @@
 package dev.mortise.lock.jdbc.internal.connection;
 
 import java.sql.SQLException;
+import java.util.function.Supplier;
 
 /** Lends sessions for single statements on rows. Thread-safe. */
 public interface SessionSource {
@@ -11,6 +12,11 @@ public interface SessionSource {
      * Takes a session back, and closes it unless it is healthy.
      */
     void giveBack(PreparedConnection db, boolean healthy);
+
+    /** Runs work that borrows a session, uses it and gives it back, on a thread where that is allowed. */
+    default <T> T call(Supplier<T> work) {
+        return work.get();
+    }
 
     /** Discards the idle sessions. Called when a connection breaks, because the idle ones probably broke too. */
     default void discardIdle() {}

@@ -159,7 +159,8 @@ public final class MariaDbStatements implements LockStatements {
         Marks marks = Marks.of(table, ascii("?"), REFUSE_READ_ONLY + " = 0");
         Pages pages = new Pages(table, ascii("?"));
         // DELETE has no SKIP LOCKED. The LIMIT keeps the subquery that has it from being merged into the join.
-        String prune = "DELETE " + table + " FROM (SELECT l.name AS n, l.token AS t FROM JSON_TABLE(CONVERT(? USING utf8mb4),"
+        String prune = "DELETE " + table
+                + " FROM (SELECT l.name AS n, l.token AS t FROM JSON_TABLE(CONVERT(? USING utf8mb4),"
                 + " '$[*]' COLUMNS (n varchar(1536) PATH '$')) a STRAIGHT_JOIN " + row + " ON l.name = " + ascii("a.n")
                 + " WHERE " + Pruning.unused(NOW) + " LIMIT " + Pruning.STEP + skipLocked + ") q STRAIGHT_JOIN " + table
                 + " FORCE INDEX (PRIMARY) ON name = q.n AND token = q.t";

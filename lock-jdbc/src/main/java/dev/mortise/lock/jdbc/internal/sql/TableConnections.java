@@ -177,7 +177,8 @@ public final class TableConnections {
             }
             Busy busy;
             try {
-                return attempt(operation, effect, call, work, first);
+                boolean isFirst = first;
+                return source.call(() -> attempt(operation, effect, call, work, isFirst));
             } catch (Busy e) {
                 busy = e;
             } finally {
@@ -197,7 +198,7 @@ public final class TableConnections {
         }
     }
 
-    private <T> T attempt(String operation, Effect effect, Call call, Work<T> work, boolean first) throws Busy {
+    private <T> T attempt(String operation, Effect effect, Call call, Work<T> work, boolean first) {
         boolean sent = false;
         PreparedConnection db = null;
         boolean keep = false;
@@ -296,7 +297,7 @@ public final class TableConnections {
     /**
      * Signals that the attempt should be retried. It has no stack trace, because it is thrown often and caught at once.
      */
-    private static final class Busy extends Exception {
+    private static final class Busy extends RuntimeException {
         private static final long serialVersionUID = 1;
 
         private final SQLException cause;

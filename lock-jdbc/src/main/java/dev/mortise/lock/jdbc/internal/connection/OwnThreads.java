@@ -1,0 +1,36 @@
+package dev.mortise.lock.jdbc.internal.connection;
+
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
+
+/**
+ * Threads that inherit no thread-local state. A DataSource that is used on them sees neither the caller's tenant nor its
+ * transaction.
+ */
+final class OwnThreads {
+    static final Executor POOL =
+            new ThreadPoolExecutor(0, Integer.MAX_VALUE, 1, TimeUnit.SECONDS, new SynchronousQueue<>(), task -> {
+                Thread thread = new Thread(null, task, "mortise-jdbc-connect", 0, false);
+                thread.setDaemon(true);
+                return thread;
+            });
+
+    private OwnThreads() {}
+
+    /** Waits through interrupts, so the work must limit its own time. */
+    static <T> T call(Supplier<T> work) {
+        try {
+            return CompletableFuture.supplyAsync(work, POOL).join();
+        } catch (CompletionException e) {
+            if (e.getCause() instanceof Error error) {
+                throw error;
+            }
+            throw e.getCause() instanceof RuntimeException cause ? cause : e;
+        }
+    }
+}
