@@ -133,22 +133,26 @@ final class AdvisoryAcquisition {
             state.ended();
         }
         if (!claims.tryAdmit(state)) {
-            return rows.acquire(claim, Duration.ofNanos(Math.max(0, patienceEnd.left())));
+            return rows.acquire(claim, Duration.ZERO);
         }
         rows.onAcquire();
         Backoff backoff = AdvisorySessions.backoff();
         SQLException busy = null;
+        // Failures in a row are retried for one call timeout. The engine decides about longer outages.
+        Deadline retriesEnd = end;
         while (true) {
             long delay;
             AdvisorySession session = null;
             try {
                 sessions.requireOpen(operation);
-                session = sessions.borrow(lease, end);
+                session = sessions.borrow(lease, retriesEnd);
                 state.setBusySession(session);
                 Attempt attempt = attempt(state, session);
                 if (attempt != null) {
                     return attempt;
                 }
+                busy = null;
+                retriesEnd = end;
                 continue;
             } catch (SQLException e) {
                 sessions.discard(session);
@@ -157,8 +161,9 @@ final class AdvisoryAcquisition {
                     sessions.discardIdle();
                 }
                 delay = backoff.next();
-                boolean inTime =
-                        end.left() > Math.min(dialect.errors().minRetryNanos(), sessions.callNanos() / 2) + delay;
+                retriesEnd = retriesEnd.part(sessions.callNanos());
+                boolean inTime = retriesEnd.left()
+                        > Math.min(dialect.errors().minRetryNanos(), sessions.callNanos() / 2) + delay;
                 if (!dialect.errors().isBusy(e) || !inTime) {
                     // The earlier error explains more than the final connection timeout.
                     SQLException why = busy != null && session == null && !inTime ? busy : e;

@@ -69,17 +69,23 @@ public final class PooledSessions implements SessionSource {
         if (recent != null) {
             return recent;
         }
+        // The borrower starts no attempt while those of many failed calls still wait inside HikariCP.
+        signalDemand();
         Connection connection = borrower.connect(
                 () -> {
-                    if (demand.availablePermits() == 0) {
-                        demand.release();
-                    }
+                    signalDemand();
                     return known.getConnection();
                 },
                 nanos);
         PreparedConnection db = new PreparedConnection(toSession.apply(connection));
         loans.begin(db);
         return db;
+    }
+
+    private void signalDemand() {
+        if (demand.availablePermits() == 0) {
+            demand.release();
+        }
     }
 
     private HikariConfig config() {

@@ -3,7 +3,6 @@ package dev.mortise.lock.jdbc.internal.sql;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.Turnstile;
 import dev.mortise.lock.jdbc.internal.connection.Connector;
 import dev.mortise.lock.jdbc.internal.connection.PreparedConnection;
@@ -14,6 +13,7 @@ import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
@@ -105,9 +105,9 @@ public final class TableConnections {
         }
     }
 
-    /** An interruptible call that may wait for the patience plus the call timeout. */
-    public Call forAcquire(Duration patience) {
-        return new Call(acquires, Deadline.after(patience).plus(Nanos.of(context.callTimeout())));
+    /** An interruptible call. It ignores the patience, because the engine must learn of a failure that lasts. */
+    public Call forAcquire() {
+        return new Call(acquires, Deadline.after(context.callTimeout()));
     }
 
     public Call forAcquireBatch(Deadline deadline) {
@@ -161,28 +161,17 @@ public final class TableConnections {
     public <T> T send(String operation, Effect effect, Call call, Work<T> work) throws InterruptedException {
         long sleep = FIRST_SLEEP;
         Backoff opening = new Backoff(FIRST_OPENING_SLEEP, LONGEST_OPENING_SLEEP);
-        for (boolean first = true; ; first = false) {
-            if (!call.lane.enter(call.deadline, () -> closed)) {
-                throw closed
-                        ? Failures.closed(dialect.store(), operation)
-                        : Failures.timeout(
-                                dialect.store(),
-                                operation,
-                                "other calls of this client kept the connection for too long",
-                                dialect.sessions() == 1
-                                        ? "look for a slow or hanging disk"
-                                        : "look for a slow or hanging server, and for transactions that keep"
-                                                + " rows locked",
-                                false);
-            }
-            Busy busy;
+        Busy busy = null;
+        while (true) {
             try {
-                boolean isFirst = first;
-                return source.call(() -> attempt(operation, effect, call, work, isFirst));
+                return inLane(operation, effect, call, work, busy == null);
             } catch (Busy e) {
                 busy = e;
-            } finally {
-                call.lane.leave();
+            } catch (LockStoreException e) {
+                // The earlier error explains more than the final wait for a connection.
+                boolean timedOut =
+                        e.isTransient() && (e.getCause() == null || e.getCause() instanceof Connector.Timeout);
+                throw busy != null && busy.opening && timedOut ? Failures.of(dialect, operation, busy.cause, false) : e;
             }
             long delay = busy.opening ? opening.next() : sleep;
             // The pause below is 0.5 to 1.5 times the delay, so that clients do not retry in step.
@@ -195,6 +184,37 @@ public final class TableConnections {
             if (!busy.opening) {
                 sleep = Math.min(sleep + sleep / 8, LONGEST_SLEEP);
             }
+        }
+    }
+
+    /** Like {@link #send}, but returns empty instead of retrying. */
+    public <T> Optional<T> sendOnce(String operation, Effect effect, Call call, Work<T> work)
+            throws InterruptedException {
+        try {
+            return Optional.of(inLane(operation, effect, call, work, true));
+        } catch (Busy e) {
+            return Optional.empty();
+        }
+    }
+
+    private <T> T inLane(String operation, Effect effect, Call call, Work<T> work, boolean first)
+            throws InterruptedException {
+        if (!call.lane.enter(call.deadline, () -> closed)) {
+            throw closed
+                    ? Failures.closed(dialect.store(), operation)
+                    : Failures.timeout(
+                            dialect.store(),
+                            operation,
+                            "other calls of this client kept the connection for too long",
+                            dialect.sessions() == 1
+                                    ? "look for a slow or hanging disk"
+                                    : "look for a slow or hanging server, and for transactions that keep rows locked",
+                            false);
+        }
+        try {
+            return source.call(() -> attempt(operation, effect, call, work, first));
+        } finally {
+            call.lane.leave();
         }
     }
 

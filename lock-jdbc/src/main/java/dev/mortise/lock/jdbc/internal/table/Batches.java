@@ -145,19 +145,13 @@ final class Batches {
         return requests.values().stream().map(Request::entry).toList();
     }
 
-    /** Tries the work once. Returns empty if the database rejected it, for which a single row may be to blame. */
+    /**
+     * Tries the work once, because its callers cannot be interrupted meanwhile. Returns empty if the database was busy or
+     * rejected it, for which a single row may be to blame.
+     */
     private <T> Optional<T> send(Effect effect, Call call, Work<T> work) throws StoreFailure, InterruptedException {
         try {
-            return connections.send("a batch of calls", effect, call, (db, since) -> {
-                try {
-                    return Optional.of(work.on(db, since));
-                } catch (SQLException e) {
-                    if (dialect.errors().isBusy(e) && !dialect.errors().isBroken(e)) {
-                        return Optional.empty();
-                    }
-                    throw e;
-                }
-            });
+            return connections.sendOnce("a batch of calls", effect, call, work);
         } catch (LockStoreException e) {
             // An error without a state is not the server's, so the statement may have run.
             if (e.getCause() instanceof SQLException cause && (e.isTransient() || cause.getSQLState() == null)) {

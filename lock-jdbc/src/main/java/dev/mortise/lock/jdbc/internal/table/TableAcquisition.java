@@ -44,14 +44,15 @@ final class TableAcquisition {
     }
 
     /**
-     * Does not wait for a release, because the database sends no notification. It waits only until it can write.
+     * Does not wait for a release, because the database sends no notification. It waits only until it can write,
+     * and for one call timeout at most.
      *
      * <p>An interrupt during that wait leaves nothing behind. An interrupt during a statement is left set, and the
      * result is returned.
      */
-    Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
+    Attempt acquire(Claim claim) throws InterruptedException {
         long lease = RowGuarantees.leaseMillis(dialect.guarantees(), claim);
-        Call call = connections.forAcquire(patience);
+        Call call = connections.forAcquire();
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }

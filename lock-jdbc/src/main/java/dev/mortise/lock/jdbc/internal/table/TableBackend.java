@@ -127,7 +127,7 @@ public final class TableBackend implements LockBackend {
     @Override
     public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
         onAcquire();
-        return acquisition.acquire(claim, patience);
+        return acquisition.acquire(claim);
     }
 
     @Override
