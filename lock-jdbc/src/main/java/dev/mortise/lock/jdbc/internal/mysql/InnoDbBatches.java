@@ -91,7 +91,7 @@ final class InnoDbBatches implements BatchStatements {
     }
 
     @Override
-    public List<String> release(PreparedConnection db, List<Entry> claims) throws SQLException {
+    public List<String> release(PreparedConnection db, List<Entry> claims, boolean durable) throws SQLException {
         if (!mysql) {
             return db.query(release, row -> row.getString(1), json(claims));
         }

@@ -32,10 +32,10 @@ final class PostgresBatches implements BatchStatements {
                         "coalesce((SELECT EXISTS (SELECT 1" + row + " AND (l.owner IS NULL OR l.until_ms <= " + NOW
                                 + " OR l.owner = q.owner)" + SKIP_LOCKED + ")" + row + "), true)")
                 + ", l.name";
-        // The subquery has locked the row, so the insert always becomes an update. A release need not wait for the
-        // disk.
+        // The subquery has locked the row, so the insert always becomes an update.
         release = "INSERT INTO " + table + " AS l (name, format, strategy, token, lease_ms, until_ms) SELECT m.*"
-                + " FROM (SELECT a.*, " + WAITS + " AS waits, set_config('synchronous_commit', 'off', true) AS soon"
+                + " FROM (SELECT a.*, " + WAITS + " AS waits, CASE WHEN ?::boolean THEN " + PostgresStatements.DURABLE
+                + " ELSE " + PostgresStatements.NOT_DURABLE + " END AS durability"
                 + " FROM unnest(?::text[], ?::text[]) AS a(name, owner)) q,"
                 + " LATERAL (SELECT l.name, l.format, l.strategy, l.token, l.lease_ms, l.until_ms" + row
                 + " AND l.owner = q.owner AND " + StoredLayout.isLockRow("l.") + " AND l.until_ms > " + NOW
@@ -52,8 +52,8 @@ final class PostgresBatches implements BatchStatements {
     }
 
     @Override
-    public List<String> release(PreparedConnection db, List<Entry> claims) throws SQLException {
-        return db.query(release, row -> row.getString(1), names(claims), owners(claims));
+    public List<String> release(PreparedConnection db, List<Entry> claims, boolean durable) throws SQLException {
+        return db.query(release, row -> row.getString(1), durable, names(claims), owners(claims));
     }
 
     @Override

@@ -2,6 +2,7 @@ package dev.mortise.lock.jdbc.internal.postgres;
 
 import static dev.mortise.lock.jdbc.internal.sql.StoredLayout.FORMAT;
 
+import dev.mortise.lock.jdbc.internal.connection.PreparedConnection;
 import dev.mortise.lock.jdbc.internal.connection.Query;
 import dev.mortise.lock.jdbc.internal.sql.Listing;
 import dev.mortise.lock.jdbc.internal.sql.LockStatements;
@@ -11,6 +12,7 @@ import dev.mortise.lock.jdbc.internal.sql.Pruning;
 import dev.mortise.lock.jdbc.internal.sql.StatementTexts;
 import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
 import dev.mortise.lock.spi.Grant;
+import java.sql.SQLException;
 import java.util.List;
 
 /** PostgreSQL's statements for one lock table. */
@@ -33,8 +35,11 @@ public final class PostgresStatements implements LockStatements {
      * Part of every write that must last, whatever the role or the database has set: the commit waits for the disk and
      * for a synchronous standby, and the server warns if that wait is cancelled.
      */
-    private static final String DURABLE =
+    static final String DURABLE =
             "set_config('synchronous_commit', 'on', true) || set_config('client_min_messages', 'warning', true)";
+
+    /** Part of a write that a crash may undo. */
+    static final String NOT_DURABLE = "set_config('synchronous_commit', 'off', true)";
 
     private static String until(String lease) {
         return NOW + " + " + lease + " + 1";
@@ -45,6 +50,7 @@ public final class PostgresStatements implements LockStatements {
     private final String knownRow;
     private final StatementTexts texts;
     private final String renew;
+    private final String durableRelease;
 
     final PostgresBatches batches;
 
@@ -71,12 +77,8 @@ public final class PostgresStatements implements LockStatements {
                 + " LEFT JOIN " + table + " l ON l.name = a.name AND l.owner = a.owner AND l.token = a.token AND "
                 + knownRow
                 + " WHERE l.name IS NULL OR m.name IS NOT NULL";
-        String release = "UPDATE " + table + " l SET owner = NULL"
-                + " FROM (SELECT ?::text AS name, ?::text AS owner, " + WAITS + " AS waits,"
-                // A release need not wait for the disk: if a crash undoes it, the lease expires.
-                + " set_config('synchronous_commit', 'off', true) AS soon) q"
-                + " WHERE l.name = q.name AND l.owner = q.owner AND " + knownRow
-                + " RETURNING CASE WHEN l.until_ms > " + NOW + " THEN 1 ELSE 0 END";
+        String release = releaseWith(NOT_DURABLE);
+        durableRelease = releaseWith(DURABLE);
         // Lock the row before testing it. A plain UPDATE tests before it waits, and again only if the row changed.
         String adopt =
                 "WITH q AS MATERIALIZED (SELECT ?::text AS name, ?::text AS held, ?::bigint AS token, ?::text AS heir,"
@@ -101,7 +103,7 @@ public final class PostgresStatements implements LockStatements {
         String prune = "DELETE FROM " + table + " WHERE name = ANY (ARRAY(SELECT m.name FROM unnest(?::text[]) AS q(n),"
                 + " LATERAL (SELECT name FROM " + table + " WHERE name = q.n AND " + Pruning.unused(NOW)
                 + " FOR UPDATE SKIP LOCKED) m))"
-                + " AND set_config('synchronous_commit', 'off', true) IS NOT NULL";
+                + " AND " + NOT_DURABLE + " IS NOT NULL";
         texts = new StatementTexts(
                 acquire,
                 lookUp,
@@ -112,6 +114,17 @@ public final class PostgresStatements implements LockStatements {
                 Marks.of(table, "?", DURABLE + " IS NOT NULL"),
                 new Listing(pages, NOW));
         batches = new PostgresBatches(this, table);
+    }
+
+    private String releaseWith(String durability) {
+        return "UPDATE " + table + " l SET owner = NULL FROM (SELECT ?::text AS name, ?::text AS owner, " + WAITS
+                + " AS waits, " + durability + " AS durability) q" + " WHERE l.name = q.name AND l.owner = q.owner AND "
+                + knownRow + " RETURNING CASE WHEN l.until_ms > " + NOW + " THEN 1 ELSE 0 END";
+    }
+
+    @Override
+    public boolean releaseDurably(PreparedConnection db, String name, String owner) throws SQLException {
+        return db.change(durableRelease, r -> r.getInt(1) == 1, name, owner).contains(true);
     }
 
     /** Returns a variant of {@link StatementTexts#acquire} that touches the row only if the condition holds. */

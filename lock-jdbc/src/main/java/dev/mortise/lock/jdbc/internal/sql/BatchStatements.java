@@ -20,8 +20,8 @@ public interface BatchStatements {
     /** Does what {@link StatementTexts#acquire} does, and returns the tokens of the grants by name. */
     List<Map.Entry<String, Long>> acquire(PreparedConnection db, List<Entry> claims) throws SQLException;
 
-    /** Frees the rows of live claims, and returns their names. */
-    List<String> release(PreparedConnection db, List<Entry> claims) throws SQLException;
+    /** Frees the rows of live claims, and returns their names. See {@link LockStatements#releaseDurably}. */
+    List<String> release(PreparedConnection db, List<Entry> claims, boolean durable) throws SQLException;
 
     /** Returns the existing rows by name. */
     List<Map.Entry<String, Row>> lookUp(PreparedConnection db, List<Entry> claims) throws SQLException;

@@ -68,6 +68,11 @@ public interface LockStatements {
         return db.change(texts().release(), r -> r.getInt(1) == 1, name, owner).contains(true);
     }
 
+    /** Like {@link #release}, and as durable as a grant. Most databases make no difference. */
+    default boolean releaseDurably(PreparedConnection db, String name, String owner) throws SQLException {
+        return release(db, name, owner);
+    }
+
     /**
      * Returns the statement that restarts the leases of live claims, each for its own length. Its columns are name,
      * owner, token and lease; the lease is NULL if the claim has ended.

@@ -34,7 +34,7 @@ import java.util.TreeMap;
 final class Batches {
     private static final String THREADS = "mortise-jdbc-batch";
 
-    private record Request(Claim claim, Entry entry) {}
+    private record Request(Claim claim, Entry entry, boolean durable) {}
 
     private final Dialect dialect;
     private final TableConnections connections;
@@ -50,11 +50,12 @@ final class Batches {
 
     Attempt acquire(Claim claim, long lease, Deadline deadline, Combiner.Alone<Attempt> alone)
             throws InterruptedException {
-        return call(acquires, "acquire ", claim, lease, deadline, alone);
+        return call(acquires, "acquire ", claim, lease, true, deadline, alone);
     }
 
-    boolean release(Claim claim, Deadline deadline, Combiner.Alone<Boolean> alone) throws InterruptedException {
-        return call(releases, "release ", claim, 0, deadline, alone);
+    boolean release(Claim claim, boolean durable, Deadline deadline, Combiner.Alone<Boolean> alone)
+            throws InterruptedException {
+        return call(releases, "release ", claim, 0, durable, deadline, alone);
     }
 
     private <R> R call(
@@ -62,6 +63,7 @@ final class Batches {
             String verb,
             Claim claim,
             long lease,
+            boolean durable,
             Deadline deadline,
             Combiner.Alone<R> alone)
             throws InterruptedException {
@@ -69,7 +71,7 @@ final class Batches {
         int bytes = entry.name().length() + entry.owner().length() + 16;
         try {
             return dialect instanceof BatchDialect
-                    ? combiner.call(new Request(claim, entry), bytes, deadline, alone)
+                    ? combiner.call(new Request(claim, entry, durable), bytes, deadline, alone)
                     : alone.run();
         } catch (StoreFailure e) {
             throw e.toException(dialect.store(), verb + entry.name());
@@ -122,11 +124,12 @@ final class Batches {
     private List<Optional<Boolean>> releaseAll(List<Request> requests, Deadline deadline)
             throws StoreFailure, InterruptedException {
         Map<String, Request> open = firstOfEachName(requests);
+        boolean durable = requests.stream().anyMatch(Request::durable);
         IdentityHashMap<Request, Boolean> results = new IdentityHashMap<>();
         send(
                         Effect.WRITE,
                         connections.forReleaseBatch(deadline),
-                        (db, since) -> statements().release(db, entries(open)))
+                        (db, since) -> statements().release(db, entries(open), durable))
                 .orElse(List.of())
                 .forEach(name -> results.put(Objects.requireNonNull(open.get(name)), true));
         return requests.stream()

@@ -33,6 +33,9 @@ final class TableAcquisition {
     /** Names that this client recently released and has not tried to acquire since. */
     private final Set<String> recentlyReleased = Collections.synchronizedSet(Collections.newSetFromMap(lru()));
 
+    /** The owners of recent acquires. Forgetting one costs a wait for the disk at its release. */
+    private final Set<String> acquirers = Collections.synchronizedSet(Collections.newSetFromMap(lru()));
+
     private final Dialect dialect;
     private final TableConnections connections;
     private final Batches batches;
@@ -56,6 +59,7 @@ final class TableAcquisition {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
+        acquirers.add(claim.owner());
         return batches.acquire(claim, lease, call.deadline(), () -> acquireAlone(claim, lease, call));
     }
 
@@ -123,6 +127,11 @@ final class TableAcquisition {
             }
             return grant;
         });
+    }
+
+    /** Forgets the claim, and returns whether it is known to come from an acquire, and not from an adopt. */
+    boolean forget(Claim claim) {
+        return acquirers.remove(claim.owner());
     }
 
     void onReleased(String encodedName) {

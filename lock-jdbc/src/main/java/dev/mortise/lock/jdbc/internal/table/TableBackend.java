@@ -147,16 +147,23 @@ public final class TableBackend implements LockBackend {
 
     public boolean release(Claim claim, Duration limit) {
         String name = StoredLayout.encode(claim.name());
+        // If a crash restores an ordinary lease, it just expires. A reservation, ticket or record ends by the release
+        // of
+        // its heir, which is the user's result.
+        boolean durable = !acquisition.forget(claim);
         boolean live = connections.uninterrupted(
                 limit,
                 call -> batches.release(
                         claim,
+                        durable,
                         call.deadline(),
                         () -> connections.send(
                                 "release " + name,
                                 Effect.WRITE,
                                 call,
-                                (db, since) -> dialect.statements().release(db, name, claim.owner()))));
+                                (db, since) -> durable
+                                        ? dialect.statements().releaseDurably(db, name, claim.owner())
+                                        : dialect.statements().release(db, name, claim.owner()))));
         if (live) {
             acquisition.onReleased(name);
         }
