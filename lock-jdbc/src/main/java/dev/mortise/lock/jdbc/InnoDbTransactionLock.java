@@ -23,6 +23,7 @@ final class InnoDbTransactionLock {
     private static final int LOCK_TIMEOUT = 1205;
     private static final int NOWAIT = 3572;
     private static final int NO_TABLE = 1146;
+    private static final int READ_ONLY = 1290;
     private static final int NO_VARIABLE = 1193;
 
     /**
@@ -52,11 +53,19 @@ final class InnoDbTransactionLock {
     }
 
     boolean tryAcquire() throws SQLException, InterruptedException {
-        while (true) {
+        for (boolean again = false; ; again = true) {
             long seconds = Math.max(0, TimeUnit.NANOSECONDS.toSeconds(Math.min(left(end), SLICE)));
             boolean waited = seconds > 0;
             try {
                 lock(seconds);
+                if (again) {
+                    // The server may have been demoted between two attempts.
+                    try (Statement statement = transaction.createStatement();
+                            ResultSet row = statement.executeQuery("SELECT @@read_only")) {
+                        row.next();
+                        requireWritable(row.getString(1));
+                    }
+                }
                 return true;
             } catch (SQLException e) {
                 // When the row's creator rolls back, its waiters can deadlock, and the server rolls one of them back. A
@@ -138,10 +147,11 @@ final class InnoDbTransactionLock {
                 ? "SELECT " + MySqlDialect.isInTransaction(transaction) + ", @@transaction_isolation"
                 : "SELECT @@in_transaction, @@tx_isolation";
         try (Statement statement = transaction.createStatement();
-                ResultSet row = withGalera(statement, state + ", @@innodb_rollback_on_timeout")) {
+                ResultSet row = withGalera(statement, state + ", @@innodb_rollback_on_timeout, @@read_only")) {
             row.next();
+            requireWritable(row.getString(4));
             boolean isFirst = !row.getBoolean(1);
-            if (row.getMetaData().getColumnCount() > 3 && row.getBoolean(4)) {
+            if (row.getMetaData().getColumnCount() > 4 && row.getBoolean(5)) {
                 throw new SQLFeatureNotSupportedException(
                         "this server is a node of a Galera cluster, where a row lock does not exclude"
                                 + " clients of other nodes; use a lease in another store");
@@ -159,6 +169,17 @@ final class InnoDbTransactionLock {
                                 + " would roll it back: take the lock as the first statement");
             }
             return isFirst;
+        }
+    }
+
+    /** The server lets administrators write regardless, and its error for other users has this code. */
+    private static void requireWritable(String readOnly) throws SQLException {
+        if (!readOnly.equals("0") && !readOnly.equals("OFF")) {
+            throw new SQLFeatureNotSupportedException(
+                    "this server is read-only, like a replica, where a lock does not exclude clients of the"
+                            + " primary: connect to the primary",
+                    "HY000",
+                    READ_ONLY);
         }
     }
 

@@ -16,7 +16,12 @@ import java.sql.SQLFeatureNotSupportedException;
 import java.sql.Statement;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
 
 /** Tests the transaction lock with particular servers and driver settings. */
 class TransactionLockServersTest {
@@ -103,6 +108,36 @@ class TransactionLockServersTest {
                         .isInstanceOf(SQLFeatureNotSupportedException.class)
                         .hasMessageContaining("replica")
                         .hasMessageContaining("primary");
+            }
+        }
+    }
+
+    static Stream<TestStore.Kind> innoDb() {
+        return TestStore.Kind.matching("MARIADB|MYSQL");
+    }
+
+    /** The server itself lets an administrator write. */
+    @ParameterizedTest
+    @MethodSource("innoDb")
+    @RealTime
+    void aReadOnlyServerRefusesAPrivilegedUserAndAWaiter(TestStore.Kind kind) throws Exception {
+        try (MariaDbServer server = kind == TestStore.Kind.MYSQL ? MariaDbServer.mySql(Map.of()) : new MariaDbServer();
+                Connection holder = begin(server.url("test") + "?user=test");
+                Connection c = begin(server.url("test") + "?user=test")) {
+            server.sql(Ddl.createTable("mariadb.sql", "mortise_transaction_lock"));
+            assertThat(lock.tryAcquire(holder, "a", ONCE)).isTrue();
+            AtomicInteger attempts = new AtomicInteger();
+            Connection waiter = TestStore.observed(c, sql -> {
+                if (attempts.incrementAndGet() == 2) {
+                    holder.commit();
+                    server.sql("SET GLOBAL read_only = 1");
+                }
+            });
+
+            for (Connection each : List.of(waiter, holder)) {
+                assertThatThrownBy(() -> lock.tryAcquire(each, "a", Duration.ofMinutes(1)))
+                        .isInstanceOf(SQLFeatureNotSupportedException.class)
+                        .hasMessageContainingAll("read-only", "primary");
             }
         }
     }
