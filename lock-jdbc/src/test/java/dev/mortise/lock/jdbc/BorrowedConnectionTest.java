@@ -161,7 +161,10 @@ class BorrowedConnectionTest {
 
     /** Fails if the pool has lost its only connection, for which most pools would wait for ever. */
     private void assertFullCapacity() {
+        // HikariCP does not know H2's errors, and finds a dead connection only once it has been idle for half a second.
         await("the pool's connection")
+                .pollInterval(Duration.ofMillis(600))
+                .ignoreExceptionsMatching(e -> kind == TestStore.Kind.H2 && pool instanceof HikariDataSource)
                 .pollDelay(Duration.ZERO)
                 .atMost(Duration.ofSeconds(15))
                 .untilAsserted(() -> pool.getConnection().close());

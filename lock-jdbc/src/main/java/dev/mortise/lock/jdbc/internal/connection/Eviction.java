@@ -12,11 +12,11 @@ final class Eviction {
 
     private Eviction() {}
 
-    /** The caller must still close the connection. */
-    static void evict(Connection connection) {
+    /** The caller must still close the connection. {@code pooled} is the same one without the application's proxies. */
+    static void evict(Connection connection, Connection pooled) {
         Connection physical = Drivers.physical(connection);
-        // By default Agroal treats no error as fatal.
-        Object agroal = Drivers.invoke(connection, AGROAL_WRAPPER, "getHandler");
+        // By default Agroal treats no error as fatal, and unwrap skips its wrapper.
+        Object agroal = Drivers.invoke(pooled, AGROAL_WRAPPER, "getHandler");
         Drivers.invoke(agroal, AGROAL_HANDLER, "setFlushOnly");
         try {
             if (physical != null) {

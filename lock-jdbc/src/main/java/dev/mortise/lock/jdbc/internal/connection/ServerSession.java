@@ -23,12 +23,16 @@ public abstract class ServerSession implements Session {
     /** The statement that restores the settings of {@link #change}. */
     private @Nullable String undo;
 
+    /** The pool's own wrapper, as far as it can be found behind the application's proxies. */
+    private Connection pooled;
+
     private int timeout = -1;
     private int limitMillis;
     private volatile boolean tainted;
 
     public ServerSession(Connection connection, ConnectionSource source, SqlErrors errors) {
         this.connection = connection;
+        pooled = connection;
         this.source = source;
         this.errors = errors;
         own = source.ownsConnections();
@@ -41,6 +45,9 @@ public abstract class ServerSession implements Session {
     public abstract void requireNoTransaction() throws SQLException;
 
     public void borrow() throws SQLException {
+        try (Statement statement = connection.createStatement()) {
+            pooled = statement.getConnection();
+        }
         requireNoTransaction();
         autoCommitWasOff = !connection.getAutoCommit();
         if (autoCommitWasOff) {
@@ -127,7 +134,7 @@ public abstract class ServerSession implements Session {
     public void close() {
         try (connection) {
             if (!own && (tainted || !restored())) {
-                Eviction.evict(connection);
+                Eviction.evict(connection, pooled);
             }
         } catch (SQLException e) {
             // The connection is discarded anyway, and has no uncommitted work.
