@@ -96,10 +96,7 @@ class ConnectionLimitTest {
         assertThat(failures)
                 .hasOnlyElementsOfType(LockStoreException.class)
                 .anyMatch(e -> e.getMessage().contains("no connection left"));
-        System.out.println("XX " + kind
-                + failures.stream()
-                        .filter(e -> !e.getMessage().contains("no connection left"))
-                        .toList());
+
         only.close();
         await().atMost(Duration.ofSeconds(30))
                 .ignoreException(LockStoreException.class)
@@ -109,7 +106,7 @@ class ConnectionLimitTest {
     @ParameterizedTest
     @MethodSource("kinds")
     void anInterruptEndsACallLongBeforeItsTimeout(Kind kind) throws Exception {
-        startCallers(lockedOut(kind, "1m", "10m"));
+        startCallers(lockedOut(kind, "20s", "10m"));
         await().during(Duration.ofMillis(700)).until(failures::isEmpty);
 
         callers.forEach(Thread::interrupt);
