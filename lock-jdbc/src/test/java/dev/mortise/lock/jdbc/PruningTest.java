@@ -208,6 +208,17 @@ class PruningTest {
     }
 
     @Test
+    void aListingThatIsTooSlowForOneScanContinuesInPages() throws SQLException {
+        granted(start(Kind.POSTGRESQL, Pages.ROWS + 10), claim("z", LONG));
+        LockBackend client = store.client(
+                Duration.ofSeconds(4),
+                connection -> TestStore.rewriting(
+                        connection, sql -> sql.replace("ORDER BY name ||", "ORDER BY pg_sleep(60)::text ||")));
+
+        assertThat(client.holders("", 10)).containsOnlyKeys("z");
+    }
+
+    @Test
     void theAgeIsADurationOrOff() {
         store = Kind.SQLITE.open(folder);
         List.of("OFF", "false", "999999999d").forEach(age -> store.client(Map.of("prune-after", age)));

@@ -65,7 +65,7 @@ final class H2Statements implements LockStatements {
                 + ")";
         // Some compatibility modes have no LIMIT.
         Pages pages = new Pages(table, "?", "OFFSET " + Pages.ROWS + " ROWS FETCH FIRST ROW ONLY");
-        Listing listing = new Listing(pages, NOW, "STRINGTOUTF8", UnaryOperator.identity());
+        Listing listing = new Listing(pages, NOW, "STRINGTOUTF8", UnaryOperator.identity(), false);
         String unused = Pruning.unused(NOW).replace("?", "?2");
         String prune = "MERGE INTO " + table + " l USING (SELECT name AS n FROM " + table + " WHERE name = ANY(?1) AND "
                 + unused + " FOR UPDATE SKIP LOCKED) q ON l.name = q.n WHEN MATCHED AND " + unused + " THEN DELETE";

@@ -172,7 +172,7 @@ public final class MariaDbStatements implements LockStatements {
                 clamp,
                 new Pruning(pages, NOW, prune, Json::array),
                 new Marks(marks.raise(), onPrimary(marks.read()), marks.insert(), marks.confirm()),
-                new Listing(pages, NOW, null, MariaDbStatements::onPrimary));
+                new Listing(pages, NOW, null, MariaDbStatements::onPrimary, false));
         batches = new InnoDbBatches(this, strategy, mysql);
     }
 

@@ -112,7 +112,7 @@ public final class PostgresStatements implements LockStatements {
                 clamp,
                 new Pruning(pages, NOW, prune, names -> names.toArray(String[]::new)),
                 Marks.of(table, "?", DURABLE + " IS NOT NULL"),
-                new Listing(pages, NOW));
+                new Listing(pages, NOW, true));
         batches = new PostgresBatches(this, table);
     }
 

@@ -83,7 +83,7 @@ public final class SqliteStatements implements LockStatements {
                 withTable(CLAMP),
                 new Pruning(pages, NOW, prune, Json::array),
                 Marks.of(table, "?"),
-                new Listing(pages, NOW));
+                new Listing(pages, NOW, false));
     }
 
     private String withTable(String sql) {
