@@ -138,12 +138,12 @@ class BusyTest {
         assertThat(client.renew(List.of(grant)).live()).hasSize(1);
     }
 
-    /** An acquire waits for the write lock for its patience plus the call timeout, and no longer. */
+    /** An acquire waits for the write lock for one call timeout, whatever its patience. The engine retries it. */
     @Test
     void patience() throws Exception {
         LockBackend client = store.client(SHORT);
         begin("IMMEDIATE");
-        assertTimesOutAfter(SHORT.multipliedBy(2), () -> client.acquire(claim("n"), SHORT));
+        assertTimesOutAfter(SHORT, () -> client.acquire(claim("n"), Duration.ofSeconds(30)));
         commit();
     }
 
