@@ -9,8 +9,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import com.zaxxer.hikari.HikariDataSource;
+import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Reservation;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -118,6 +120,19 @@ class AbsentStandbyTest {
 
         await().untilAsserted(() ->
                 assertThat(server.text("SELECT count(*) " + WAITING)).isEqualTo("0"));
+    }
+
+    @Test
+    void aReservationsEndIsNotConfirmedByThePrimaryAlone() throws Exception {
+        PostgresStore store = resources.add(new PostgresStore(server));
+        LockBackend backend = client(store, "table", store.role(true), server.port(), Duration.ofSeconds(2));
+        try (LockClient locks =
+                LockClient.builder(backend).callTimeout(Duration.ofSeconds(2)).build()) {
+            Reservation seat =
+                    locks.lock("seat").tryReserve(Duration.ofMinutes(10)).orElseThrow();
+            assertThatThrownBy(() -> seat.complete(leases -> loseTheStandby())).isInstanceOf(LockStoreException.class);
+            assertThat(locks.holder("seat")).as("at the primary").isEmpty();
+        }
     }
 
     @Test

@@ -4,7 +4,9 @@ import static dev.mortise.lock.jdbc.TestStore.claim;
 import static dev.mortise.lock.jdbc.TestStore.granted;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.LockClient;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Reservation;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
@@ -30,6 +32,19 @@ class DurableReleaseTest {
     @BeforeAll
     static void start() {
         server = new PostgresServer("wal_writer_delay=10s", "bgwriter_lru_maxpages=0");
+    }
+
+    @ParameterizedTest
+    @CsvSource({"advisory", "table"})
+    void aCancelledReservationStaysCancelled(String strategy) throws Exception {
+        try (PostgresStore store = new PostgresStore(server, strategy);
+                LockClient locks = LockClient.builder(store.client()).build()) {
+            assertThat(locks.lock("seat").tryReserve(LONG).orElseThrow().cancel())
+                    .isEqualTo(Reservation.Result.DONE);
+            server.kill();
+            server.start();
+            assertThat(store.client().holder("seat")).isEmpty();
+        }
     }
 
     /** Reservations, tickets and records all end by the release of an heir. Concurrent releases share a statement. */

@@ -6,7 +6,6 @@ import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.engine.EngineContext;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Supplier;
 
 /** The time for which one call of a recipe polls the store and retries its transient failures. Not thread-safe. */
 public final class Patience {
@@ -74,12 +73,12 @@ public final class Patience {
     }
 
     /** As {@link #retrying}, but continues through an interrupt and restores the flag afterwards. */
-    public <T> T retryingUninterruptibly(Supplier<T> requests) {
+    public <T> T retryingUninterruptibly(Requests<T> requests) {
         boolean interrupted = Thread.interrupted();
         try {
             while (true) {
                 try {
-                    return retrying(requests::get);
+                    return retrying(requests);
                 } catch (InterruptedException e) {
                     interrupted = true;
                 }

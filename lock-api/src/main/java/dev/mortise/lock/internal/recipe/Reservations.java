@@ -193,7 +193,7 @@ public final class Reservations {
             throw e;
         }
         if (live && isOver(next)) {
-            end(held, digest, names);
+            end(held, digest, names, options);
             return Status.DONE;
         }
         Optional<LockException> failure = leave(held, digest, next);
@@ -207,7 +207,7 @@ public final class Reservations {
      * Releases the names, and throws unless one is known to be gone. Otherwise the next call would find the reservation
      * whole, and be done too. A release that failed is retried in the background.
      */
-    private void end(List<Lease> held, String digest, List<String> names) {
+    private void end(List<Lease> held, String digest, List<String> names, LeaseOptions options) {
         boolean confirmed = false;
         for (int i = held.size() - 1; i >= 0; i--) {
             try {
@@ -218,13 +218,22 @@ public final class Reservations {
         }
         if (!confirmed) {
             Boolean unused = Patience.ofCleanup(context).retryingUninterruptibly(() -> {
-                if (deadline(read(digest, names)).isPresent()) {
+                if (deadline(read(digest, names)).isPresent() || !flush(digest, options)) {
                     throw LockStoreException.transientFailure(
                             context.store(), "the end of a reservation was not confirmed", "retry", true, null);
                 }
                 return true;
             });
         }
+    }
+
+    /** A read can show a release that a synchronous standby still lacks. A later grant is confirmed only after it. */
+    private boolean flush(String digest, LeaseOptions options) throws InterruptedException {
+        Optional<Lease> grant = inspection
+                .acquireOrFindHolder(guardOf(digest) + "/end", options)
+                .lease();
+        grant.ifPresent(Lease::close);
+        return grant.isPresent();
     }
 
     /** Each name's claim, if it belongs to this reservation. */

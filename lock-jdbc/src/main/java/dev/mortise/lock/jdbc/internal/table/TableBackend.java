@@ -147,9 +147,8 @@ public final class TableBackend implements LockBackend {
 
     public boolean release(Claim claim, Duration limit) {
         String name = StoredLayout.encode(claim.name());
-        // If a crash restores an ordinary lease, it just expires. A reservation, ticket or record ends by the release
-        // of
-        // its heir, which is the user's result.
+        // If a crash restores an ordinary lease, it just expires. A reservation, ticket or record ends
+        // by the release of its heir, which is the user's result.
         boolean durable = !acquisition.forget(claim);
         boolean live = connections.uninterrupted(
                 limit,
