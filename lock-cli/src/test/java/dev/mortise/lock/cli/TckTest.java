@@ -83,11 +83,11 @@ class TckTest {
         });
     }
 
-    /** Returns the contents of all keys that are not the kit's. */
+    /** Returns the contents of all keys that are neither the kit's nor shared by all names. */
     private static Map<String, Object> others(RedisServer server) {
         Map<String, Object> all = new TreeMap<>();
         for (String key : keys(server)) {
-            if (!key.contains("tck-")) {
+            if (!key.contains("tck-") && !key.endsWith("}:token")) {
                 all.put(key, List.of(server.ask("DUMP", key), server.ask("PEXPIRETIME", key)));
             }
         }
