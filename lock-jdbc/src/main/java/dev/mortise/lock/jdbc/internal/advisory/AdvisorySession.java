@@ -9,6 +9,9 @@ import java.util.concurrent.TimeUnit;
 final class AdvisorySession {
     private static final long LONGEST_IDLE = TimeUnit.SECONDS.toNanos(30);
 
+    /** A server's idle timeout is a 31-bit number of milliseconds. A longer lease outlives its session as a row. */
+    private static final long LONGEST_TIMEOUT = TimeUnit.DAYS.toMillis(24);
+
     private final PreparedConnection db;
 
     /** The idle time after which the server ends the session, in milliseconds. */
@@ -28,7 +31,7 @@ final class AdvisorySession {
     }
 
     void configure(AdvisoryDialect dialect, long lease) throws SQLException {
-        dialect.configure(db, lease);
+        dialect.configure(db, Math.min(lease, LONGEST_TIMEOUT));
         this.lease = lease;
     }
 

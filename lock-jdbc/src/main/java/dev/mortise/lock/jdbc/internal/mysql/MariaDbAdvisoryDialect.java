@@ -6,8 +6,8 @@ import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
 import dev.mortise.lock.jdbc.internal.connection.PreparedConnection;
 import dev.mortise.lock.jdbc.internal.connection.Query;
 import dev.mortise.lock.jdbc.internal.connection.Session;
-import dev.mortise.lock.jdbc.internal.sql.AdvisoryDialect;
 import dev.mortise.lock.jdbc.internal.sql.LockTable;
+import dev.mortise.lock.jdbc.internal.sql.RowGuarantees;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
@@ -25,14 +25,14 @@ import java.util.List;
  * with {@code PREPARE}: parsing them costs the server more than executing them.
  */
 public final class MariaDbAdvisoryDialect extends MariaDbDialect implements NamedLockDialect {
-    public static final Guarantees GUARANTEES = AdvisoryDialect.guarantees(
+    public static final Guarantees GUARANTEES = RowGuarantees.of(
             StoreEvent.RELEASE_AND_EXPIRY,
             StoreEvent.CLIENT_CRASH,
             StoreEvent.CONNECTION_LOSS,
             StoreEvent.STORE_RESTART);
 
-    static final Guarantees NOT_DURABLE = AdvisoryDialect.guarantees(
-            StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
+    static final Guarantees NOT_DURABLE =
+            RowGuarantees.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH, StoreEvent.CONNECTION_LOSS);
 
     /** Disables the statement timeout, which would end the wait. */
     private static final String AWAIT =

@@ -3,8 +3,6 @@ package dev.mortise.lock.jdbc.internal.sql;
 import dev.mortise.lock.jdbc.internal.connection.PreparedConnection;
 import dev.mortise.lock.jdbc.internal.connection.Query;
 import dev.mortise.lock.spi.Grant;
-import dev.mortise.lock.spi.Guarantees;
-import dev.mortise.lock.spi.StoreEvent;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
@@ -105,11 +103,5 @@ public interface AdvisoryDialect extends Dialect {
         } catch (NoSuchAlgorithmException e) {
             throw new IllegalStateException(e);
         }
-    }
-
-    /** Returns the guarantees of strategy {@code advisory}, given the events that exclusion survives. */
-    static Guarantees guarantees(StoreEvent... exclusionSurvives) {
-        // The server's idle timeout is a 31-bit number of milliseconds.
-        return RowGuarantees.of(Duration.ofDays(24), exclusionSurvives);
     }
 }

@@ -10,13 +10,8 @@ import java.time.Duration;
 public final class RowGuarantees {
     private RowGuarantees() {}
 
-    /** Returns the guarantees of strategy {@code table}, given the events that exclusion survives. */
+    /** Returns the guarantees of both strategies, in which the row decides, given the events that exclusion survives. */
     public static Guarantees of(StoreEvent... exclusionSurvives) {
-        return of(Duration.ofDays(365), exclusionSurvives);
-    }
-
-    /** The row decides in both strategies, so they differ only in the longest lease. */
-    static Guarantees of(Duration longestLease, StoreEvent... exclusionSurvives) {
         return Guarantees.builder(Consistency.DATABASE)
                 // Exclusion never survives a clock step, because leases expire by the wall clock, or the loss of the
                 // table.
@@ -30,7 +25,7 @@ public final class RowGuarantees {
                         StoreEvent.STORE_RESTART,
                         StoreEvent.RESTART_WITHOUT_DATA,
                         StoreEvent.STORE_CLOCK_STEP)
-                .leases(Duration.ofMillis(100), longestLease, Duration.ofMillis(1))
+                .leases(Duration.ofMillis(100), Duration.ofDays(365), Duration.ofMillis(1))
                 // The row expires on the millisecond. The margin covers the time from a request's arrival until its
                 // statement reads the clock: microseconds, unless the machine pauses.
                 .freedWithin(lease -> lease.plusMillis(50).compareTo(Duration.ofMillis(150)) < 0
