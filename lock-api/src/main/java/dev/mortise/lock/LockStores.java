@@ -11,6 +11,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -26,6 +27,10 @@ import org.jspecify.annotations.Nullable;
  */
 @CheckReturnValue
 public final class LockStores implements AutoCloseable {
+    /** The start of the text of a store that only one machine can reach. */
+    private static final Pattern LOCAL =
+            Pattern.compile("(?i)(locks in )?(jdbc:sqlite:|sqlite |jdbc:h2:(?!tcp:|ssl:)|memory$)");
+
     private final List<Store> stores = new ArrayList<>();
     private final Providers providers;
     private boolean closed;
@@ -49,6 +54,10 @@ public final class LockStores implements AutoCloseable {
             this.address = address;
             this.declared = declared;
             this.client = client;
+        }
+
+        boolean isLocal() {
+            return LOCAL.matcher(shown).lookingAt();
         }
     }
 
@@ -96,7 +105,8 @@ public final class LockStores implements AutoCloseable {
 
     /**
      * Returns the client of the weakest store that is strong enough. Of equal stores, the first listed is chosen.
-     * Logs a warning, once, if the store's declaration has a {@linkplain Guarantees#contradiction() contradiction}.
+     * Logs a warning, once, if the store's declaration has a {@linkplain Guarantees#contradiction() contradiction},
+     * or if it is local to this machine, as SQLite is, while another listed store is not.
      *
      * @throws StakesNotMetException if no store is strong enough; the message says which installed backends would be
      * @throws LockStoreException if the chosen store cannot be used; there is no fallback to another
@@ -147,10 +157,19 @@ public final class LockStores implements AutoCloseable {
             String shown = weakest.shown;
             client.guarantees()
                     .contradiction()
-                    .ifPresent(what -> System.getLogger("dev.mortise.lock")
-                            .log(System.Logger.Level.WARNING, shown + ": " + what + "; use it for low stakes only"));
+                    .ifPresent(what -> warn(shown + ": " + what + "; use it for low stakes only"));
+            if (weakest.isLocal() && !stores.stream().allMatch(Store::isLocal)) {
+                warn(
+                        "stakes " + stakes + " select " + shown
+                                + ", which excludes no process on another machine, although"
+                                + " a shared store is listed too; if several machines take these locks, remove the local store");
+            }
         }
         return client;
+    }
+
+    private static void warn(String message) {
+        System.getLogger("dev.mortise.lock").log(System.Logger.Level.WARNING, message);
     }
 
     private String lacking(Stakes stakes, boolean handover) {

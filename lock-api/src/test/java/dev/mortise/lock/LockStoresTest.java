@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.spi.Consistency;
+import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.TestProviders;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -275,5 +276,24 @@ class LockStoresTest {
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("scheme etcd")
                 .hasMessageContaining("quorum");
+    }
+
+    @Test
+    void warnsOnceOfALocalStoreBesideASharedOne() {
+        LockBackend shared = ChangedBackend.of(new InMemoryBackend(), "toString", unused -> "jdbc:h2:tcp://db/locks");
+        LockBackend local = ChangedBackend.of(new InMemoryBackend(), "toString", unused -> "jdbc:sqlite:locks.db");
+        try (LogLines log = new LogLines();
+                LockClient first = LockClient.builder(local).build();
+                LockClient second = LockClient.builder(shared).build()) {
+            assertThat(LockStores.of(first).at(Stakes.LOW)).isSameAs(first);
+            assertThat(LockStores.of(second, first).at(Stakes.LOW)).isSameAs(second);
+            assertThat(log.containing("another machine")).isEmpty();
+            LockStores mixed = LockStores.of(first, second);
+            assertThat(mixed.at(Stakes.LOW)).isSameAs(mixed.withHandover(Stakes.LOW));
+            assertThat(log.containing("another machine"))
+                    .singleElement()
+                    .asString()
+                    .contains("jdbc:sqlite:locks.db");
+        }
     }
 }
