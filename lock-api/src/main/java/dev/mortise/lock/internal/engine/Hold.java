@@ -214,9 +214,9 @@ final class Hold {
         handle = new WeakReference<>(lease);
     }
 
-    /** Whether the user's {@link Lease} was garbage-collected. */
+    /** Whether the user's {@link Lease} was garbage-collected. A fixed hold, which one lease covers, needs none. */
     boolean isLeaked() {
-        return handle.get() == null;
+        return handle.get() == null && fixedEnd - acquiredAt > Nanos.of(claim.lease());
     }
 
     /** Replaces the alarm with one for the next renewal or the deadline. */
