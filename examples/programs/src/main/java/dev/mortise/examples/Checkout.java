@@ -5,8 +5,10 @@ import java.io.IOException;
 import java.sql.SQLException;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
 
-/** Two HTTP servers with a lock client each. The cart reserves a seat for ten minutes, and the payment sells it. */
+/** Two HTTP servers with a lock client each. The cart reserves a seat for ten minutes, and the payment sells it or refunds the charge. */
 public final class Checkout {
     private static final Reply TAKEN = Reply.conflict("the seat is taken");
     private static final Reply ENDED = Reply.conflict("the order has ended");
@@ -32,8 +34,8 @@ public final class Checkout {
         return new Orders(
                 options.connectWithHandover(),
                 options.database(Orders.TABLE),
-                options.duration("--hold"),
-                options.duration("--work"));
+                new PaymentProvider(options.database(PaymentProvider.TABLE), options.duration("--work")),
+                options.duration("--hold"));
     }
 
     private static void serveCart(Orders orders) throws IOException {
@@ -60,5 +62,22 @@ public final class Checkout {
             case ENDED -> ENDED;
         });
         http.start("payment", "curl URL/order/$order", "curl -X POST URL/pay/$order");
+        var unused = Executors.newSingleThreadScheduledExecutor()
+                .scheduleWithFixedDelay(() -> sweep(orders), 0, 1, TimeUnit.SECONDS);
+    }
+
+    /** A failure neither stops the other refunds nor the next sweep. */
+    private static void sweep(Orders orders) {
+        try {
+            for (String order : orders.unsettled()) {
+                try {
+                    orders.refundIfEnded(order);
+                } catch (SQLException | RuntimeException e) {
+                    System.err.println("the refund check of " + order + " failed, and is retried: " + e);
+                }
+            }
+        } catch (SQLException e) {
+            System.err.println("the sweep failed, and is retried: " + e);
+        }
     }
 }

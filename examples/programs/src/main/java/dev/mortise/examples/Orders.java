@@ -9,20 +9,37 @@ import java.util.List;
 import java.util.Optional;
 import java.util.UUID;
 
-/** The steps of a checkout. The reservation's id stays in the database, and the customer gets a random order id. */
+/**
+ * The steps of a checkout. The reservation's id stays in the database, and the customer gets a random order id.
+ *
+ * <p>An order's {@code payment} is {@code started} before its charge. From there the order becomes either paid, or {@code
+ * cancelled} and then {@code refunded}. Both changes are conditional updates of its row, so only one of them succeeds.
+ */
 final class Orders {
-    static final String TABLE = "orders (id TEXT, seat TEXT, reservation TEXT, address TEXT, paid INTEGER)";
+    static final String TABLE =
+            "orders (id TEXT, seat TEXT, reservation TEXT, address TEXT, paid INTEGER, payment TEXT)";
+
+    private static final String SEAT_UNSOLD =
+            " AND NOT EXISTS (SELECT 1 FROM orders sold WHERE sold.seat = orders.seat AND sold.paid)";
+    private static final String START = "UPDATE orders SET payment = 'started'"
+            + " WHERE id = ? AND (payment IS NULL OR payment = 'started')" + SEAT_UNSOLD + " RETURNING id";
+    private static final String SELL = "UPDATE orders SET paid = 1 WHERE id = ? AND payment = 'started'" + SEAT_UNSOLD;
+    private static final String CANCEL = "UPDATE orders SET payment = 'cancelled'"
+            + " WHERE id = ? AND payment IN ('started', 'cancelled') AND NOT paid RETURNING id";
+    private static final String UNSETTLED =
+            "SELECT id FROM orders WHERE payment IN ('started', 'cancelled') AND NOT paid";
 
     private final LockClient locks;
     private final Database database;
+    private final PaymentProvider provider;
     private final Duration total;
-    private final Duration work;
 
-    Orders(LockClient locks, Database database, Duration total, Duration work) {
+    Orders(LockClient locks, Database database, PaymentProvider provider, Duration total) throws SQLException {
         this.locks = locks;
         this.database = database;
+        this.provider = provider;
         this.total = total;
-        this.work = work;
+        database.addColumn("orders", "payment");
     }
 
     /** Returns the order id, or empty if the seat is reserved or sold. */
@@ -32,7 +49,7 @@ final class Orders {
             if (database.exists(leases, "SELECT 1 FROM orders WHERE seat = ? AND paid", seat)) {
                 return false;
             }
-            database.execute(leases, "INSERT INTO orders VALUES (?, ?, ?, '', 0)", order, seat, id);
+            database.execute(leases, "INSERT INTO orders VALUES (?, ?, ?, '', 0, NULL)", order, seat, id);
             return true;
         });
         return reserved.map(reservation -> order);
@@ -60,19 +77,41 @@ final class Orders {
         if (found.isEmpty()) {
             return Result.ENDED;
         }
-        Result result = found.get().withPatience(Duration.ofSeconds(2)).complete(leases -> {
-            if (database.exists(leases, "SELECT 1 FROM orders WHERE id = ? AND NOT paid", order)) {
-                charge(order);
-                database.execute(leases, "UPDATE orders SET paid = 1 WHERE id = ?", order);
-            }
-        });
+        Reservation reservation = found.get().withPatience(Duration.ofSeconds(2));
+        // Leaves time for a retry, even if the payment starts just before the deadline.
+        Result result = reservation.extend(total);
+        if (result == Result.DONE) {
+            result = reservation.complete(leases -> {
+                if (database.exists(leases, START, order)) {
+                    provider.charge(order);
+                    database.execute(leases, SELL, order);
+                }
+            });
+        }
+        if (result != Result.IN_USE) {
+            refundUnlessPaid(order);
+            result = Result.ENDED;
+        }
         return isPaid(order) ? Result.DONE : result;
     }
 
-    /** Stands for a payment provider. It can be called again after a failure, so the order id is its idempotency key. */
-    private void charge(String order) throws InterruptedException {
-        System.out.println("charging " + order);
-        Thread.sleep(work.toMillis());
+    private void refundUnlessPaid(String order) throws SQLException {
+        if (database.exists(List.of(), CANCEL, order)) {
+            provider.refund(order);
+            database.execute(List.of(), "UPDATE orders SET payment = 'refunded' WHERE id = ?", order);
+        }
+    }
+
+    /** The orders that may have been charged, and have neither a seat nor a refund. */
+    List<String> unsettled() throws SQLException {
+        return database.execute(List.of(), UNSETTLED);
+    }
+
+    /** For a customer who does not return. Any number of servers may call it, at any time. */
+    void refundIfEnded(String order) throws SQLException {
+        if (timeLeft(order).isEmpty()) {
+            refundUnlessPaid(order);
+        }
     }
 
     private boolean isPaid(String order) throws SQLException {

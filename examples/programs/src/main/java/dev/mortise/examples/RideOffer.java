@@ -18,7 +18,9 @@ import java.util.UUID;
 public final class RideOffer {
     private static final String TABLE = "offers (id TEXT, ride TEXT, driver TEXT, reservation TEXT, state TEXT)";
     private static final String ASSIGNED = "SELECT 1 FROM offers WHERE state = 'accepted' AND (ride = ? OR driver = ?)";
-    private static final String END = "UPDATE offers SET state = ? WHERE id = ? AND state = 'open'";
+    private static final String END = "UPDATE offers SET state = ?1 WHERE id = ?2 AND state = 'open'"
+            + " AND (?1 <> 'accepted' OR NOT EXISTS (SELECT 1 FROM offers other WHERE other.state = 'accepted'"
+            + " AND (other.ride = offers.ride OR other.driver = offers.driver)))";
 
     private final LockClient locks;
     private final Database database;
