@@ -23,6 +23,7 @@ final class Main {
 
     /** The Java launcher accepts a package-private main class. */
     public static void main(String[] args) {
+        Environment.applyProperties();
         Logging.install();
         System.exit(run(Arguments.of(args)));
     }

@@ -26,5 +26,10 @@ if [ "$mortise_how" = coded ]; then
   MORTISE_STORE=$(printf '%b.' "$MORTISE_STORE")
   MORTISE_STORE=${MORTISE_STORE%.}
 fi
+# Give back the variables that the launcher has kept from mortise's own JVM.
+for mortise_one in JAVA_TOOL_OPTIONS JDK_JAVA_OPTIONS _JAVA_OPTIONS; do
+  eval "[ -z \"\${MORTISE_SAVED_$mortise_one+set}\" ] || export $mortise_one=\"\$MORTISE_SAVED_$mortise_one\""
+  unset "MORTISE_SAVED_$mortise_one"
+done
 unset mortise_how mortise_one
 exec "$@"

@@ -15,11 +15,13 @@ import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.jar.JarEntry;
 import java.util.jar.JarOutputStream;
+import java.util.regex.Pattern;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -67,9 +69,7 @@ class LauncherTest {
         }
     }
 
-    @ParameterizedTest
-    @ValueSource(booleans = {false, true})
-    void everyCommandLoadsJarsFromItsOwnVariable(boolean archive) throws Exception {
+    private Path launcher(boolean archive) throws Exception {
         Path launcher = Path.of("..", "mortise").toAbsolutePath();
         if (archive) {
             assertThat(output(launcher, "--version")).startsWith("mortise ");
@@ -81,6 +81,64 @@ class LauncherTest {
             launcher = Files.copy(Path.of("src/archive/bin/mortise"), home.resolve("bin/mortise"));
             assertThat(launcher.toFile().setExecutable(true)).isTrue();
         }
+        return launcher;
+    }
+
+    /** The variables are every lower-case word of the script, and JVM options with which mortise could not start. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void theCommandGetsTheCallersEnvironment(boolean archive) throws Exception {
+        Path launcher = launcher(archive);
+        Map<String, String> variables = new HashMap<>();
+        Pattern.compile("\\b(?!mortise_)[a-z_]+\\b")
+                .matcher(Files.readString(launcher).replace("mortise_", ""))
+                .results()
+                .filter(word -> !word.group().equals("_"))
+                .forEach(word -> variables.put(word.group(), "/srv/www"));
+        Path settings = Files.createDirectory(folder.resolve("a folder"));
+        variables.put("JAVA_TOOL_OPTIONS", "-XX:+UseG1GC -Djava.util.logging.manager=job.Manager");
+        variables.put("JDK_JAVA_OPTIONS", "-javaagent:missing.jar");
+        variables.put("_JAVA_OPTIONS", "-Xms2g -Djava.util.logging.config.file='" + settings.resolve("log") + "'");
+        Files.writeString(
+                settings.resolve("log"),
+                "handlers=java.util.logging.ConsoleHandler\njava.util.logging.SimpleFormatter.format=configured%n\n");
+        try (Processes processes = new Processes()) {
+            ProcessBuilder builder = Mortise.builder(processes, folder)
+                    .command(
+                            "sh",
+                            "-c",
+                            "ulimit -Sn 999; exec \"$0\" run x -w 1M -c 'ulimit -Sn; env'",
+                            launcher.toString());
+            builder.environment().putAll(variables);
+            Mortise run = Mortise.start(folder, builder);
+            assertThat(run.process.waitFor(8, TimeUnit.MINUTES)).as(run::err).isTrue();
+            assertThat(run.exit()).as(run.err()).isZero();
+            assertThat(run.err()).endsWith("configured\n").doesNotContain("Picked up", "job.Manager");
+            assertThat(run.out()).startsWith("999\n").doesNotContain("MORTISE_SAVED", "\nmortise_");
+            variables.forEach((name, value) -> assertThat(run.out().lines()).contains(name + "=" + value));
+        }
+    }
+
+    @Test
+    void anOldJvmIsNotTakenForAHeldLock() throws Exception {
+        Path java = Files.createDirectories(folder.resolve("jdk/bin")).resolve("java");
+        assertThat(Files.writeString(java, "#!/bin/sh\nexit 1\n").toFile().setExecutable(true))
+                .isTrue();
+        Files.writeString(folder.resolve("jdk/release"), "JAVA_VERSION=\"11.0.2\"\n");
+        try (Processes processes = new Processes()) {
+            ProcessBuilder builder =
+                    Mortise.builder(processes, folder).command(launcher(true).toString(), "list");
+            builder.environment().put("JAVA_HOME", folder.resolve("jdk").toString());
+            Mortise run = Mortise.start(folder, builder);
+            assertThat(run.exit()).isEqualTo(70);
+            assertThat(run.err()).contains("older than Java 17");
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void everyCommandLoadsJarsFromItsOwnVariable(boolean archive) throws Exception {
+        Path launcher = launcher(archive);
         assertThat(output(launcher, "stores")).contains("outside");
         String nested = "echo \"$CLASSPATH\"; '" + launcher + "' status job; '" + launcher + "' list";
         assertThat(output(launcher, "run", "job", "-s", "outside://here", "-o", "label=me", "-c", nested)
