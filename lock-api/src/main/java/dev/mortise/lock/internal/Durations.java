@@ -4,6 +4,8 @@ import java.math.BigDecimal;
 import java.time.Duration;
 import java.time.format.DateTimeParseException;
 import java.util.Locale;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
@@ -14,10 +16,20 @@ import org.jspecify.annotations.Nullable;
 public final class Durations {
     private static final Pattern PART = Pattern.compile("\\G(\\d{1,18}(?:\\.\\d{1,9})?) *([a-z]+) *");
 
+    private static final Pattern LIKE_MONTHS = Pattern.compile("\\d{1,3} *M *");
+    private static final Set<String> WARNED = ConcurrentHashMap.newKeySet();
+
     private Durations() {}
 
     /** Returns null for anything else, such as a negative duration or a number without a unit. */
     public static @Nullable Duration parse(String text) {
+        if (LIKE_MONTHS.matcher(text).matches() && WARNED.add(text)) {
+            System.getLogger("dev.mortise.lock")
+                    .log(
+                            System.Logger.Level.WARNING,
+                            "the duration " + text
+                                    + " is read as minutes, not months; write m for a minute, or 30d for a month");
+        }
         String lower = text.toLowerCase(Locale.ROOT);
         try {
             if (lower.startsWith("p")) {
