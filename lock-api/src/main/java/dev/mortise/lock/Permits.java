@@ -5,14 +5,11 @@ import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.engine.Engine;
 import dev.mortise.lock.internal.engine.LeaseOptions;
 import dev.mortise.lock.internal.recipe.Gate;
-import dev.mortise.lock.internal.recipe.Inspection;
 import dev.mortise.lock.internal.recipe.Patience;
 import dev.mortise.lock.internal.recipe.PermitLocks;
 import dev.mortise.lock.internal.recipe.ReportedCall;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 
@@ -23,20 +20,21 @@ import java.util.Optional;
  * has its own sequence of tokens, so fence by {@link Lease#name()}. If clients disagree on {@code n}, the largest
  * applies.
  *
- * <p>No waiter starves. The threads of one client wait in order, and clients take turns; the waiter whose turn it is
- * polls, at least every 250 ms, and new callers leave a free permit to it. Interrupts and errors are those of {@link
- * DistributedLock}.
+ * <p>A call first tries the permits, and leaves one free permit to the callers that wait. Those are served in order within
+ * a client, and clients take turns; the waiter whose turn it is polls, at least every 250 ms. A waiter that dies
+ * withholds one free permit until its lease expires.
+ *
+ * <p>A call returns within its patience plus one <em>scan</em> of at most {@code n + 1} requests. A call for several
+ * permits may wait one call timeout longer. Interrupts and errors are those of {@link DistributedLock}.
  */
 @CheckReturnValue
 public final class Permits {
     private final Engine engine;
-    private final Inspection inspection;
     private final PermitLocks locks;
     private final Gate gate;
 
-    Permits(Inspection inspection, PermitLocks locks, Gate gate) {
+    Permits(PermitLocks locks, Gate gate) {
         this.engine = locks.engine();
-        this.inspection = inspection;
         this.locks = locks;
         this.gate = gate;
     }
@@ -44,28 +42,15 @@ public final class Permits {
     /** Returns these permits with another lease length; see {@link DistributedLock#withLease}. */
     public Permits withLease(Duration lease) {
         PermitLocks changed = locks.withLease(lease);
-        return new Permits(inspection, changed, gate.with(changed.options()));
+        return new Permits(changed, gate.with(changed.options()));
     }
 
     /** Tries each permit once. Returns empty if all are held, or the last free one is left to a waiter. */
     public Optional<Lease> tryAcquire() throws InterruptedException {
-        return new ReportedCall(engine, locks.name()).acquire(this::scanOnce);
+        return acquireOne(0);
     }
 
-    private Optional<Lease> scanOnce() throws InterruptedException {
-        if (gate.isClosed()
-                && locks.names().stream()
-                                .filter(name -> inspection.hint(name).isEmpty())
-                                .limit(2)
-                                .count()
-                        < 2) {
-            return Optional.empty();
-        }
-        List<Lease> held = new ArrayList<>();
-        return locks.scan(held, 1) ? Optional.of(held.get(0)) : Optional.empty();
-    }
-
-    /** Waits for at most {@code patience} and one more scan, and returns empty if all permits were still held. */
+    /** Waits for at most {@code patience}, and returns empty if all permits were still held. */
     public Optional<Lease> tryAcquire(Duration patience) throws InterruptedException {
         return acquireOne(LeaseOptions.patience(patience));
     }
@@ -97,10 +82,11 @@ public final class Permits {
             throw new IllegalArgumentException(
                     "cannot acquire " + wanted + " of " + this + "; ask for 1 to " + locks.count());
         }
-        if (wanted == 1) {
-            return tryAcquire(patience).map(lease -> new Leases(List.of(lease)));
-        }
-        Patience limit = new Patience(engine.context(), LeaseOptions.patience(patience));
+        return acquire(wanted, LeaseOptions.patience(patience));
+    }
+
+    private Optional<Leases> acquire(int wanted, long nanos) throws InterruptedException {
+        Patience limit = new Patience(engine.context(), nanos);
         ReportedCall call = new ReportedCall(engine, locks.name());
         Optional<Leases> leases = call.reportingFailure(() -> collect(wanted, limit));
         leases.ifPresentOrElse(all -> all.forEach(call::acquired), call::refused);
@@ -124,27 +110,18 @@ public final class Permits {
     }
 
     private Optional<Lease> acquireOne(long nanos) throws InterruptedException {
-        return new ReportedCall(engine, locks.name()).acquire(() -> awaitOne(nanos));
-    }
-
-    private Optional<Lease> awaitOne(long nanos) throws InterruptedException {
-        Patience patience = new Patience(engine.context(), nanos);
-        if (nanos == 0 || !gate.hasLocalCallers()) {
-            Optional<Lease> lease = patience.retrying(this::scanOnce);
-            if (lease.isPresent() || nanos == 0) {
-                return lease;
-            }
-        }
-        Optional<Leases> leases = collect(1, patience);
-        // A crashed waiter may have blocked the gate.
-        return leases.isPresent() ? Optional.of(leases.get().iterator().next()) : scanOnce();
+        return acquire(1, nanos).map(one -> one.iterator().next());
     }
 
     /** Starts again if the gate was lost during the wait. */
     private Optional<Leases> collect(int wanted, Patience patience) throws InterruptedException {
         while (true) {
             try {
-                return gate.pass(patience, passage -> locks.collect(wanted, patience, passage));
+                return gate.pass(
+                        wanted == 1 ? Gate.Kind.ONE_PERMIT : Gate.Kind.SEVERAL_PERMITS,
+                        patience,
+                        behind -> locks.tryAcquire(wanted, behind || gate.isClosed()),
+                        passage -> locks.collect(wanted, patience, passage));
             } catch (LeaseLostException e) {
                 if (patience.isOver()) {
                     return Optional.empty();

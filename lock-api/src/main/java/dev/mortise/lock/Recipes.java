@@ -30,9 +30,9 @@ final class Recipes {
 
     Recipes(Engine engine, LockBackend backend) {
         this.engine = engine;
-        readPermits = new ReadPermits(engine);
         marks = new Marks(engine.context(), backend);
         inspection = new Inspection(engine, backend);
+        readPermits = new ReadPermits(engine, inspection);
         detachedClaims = new DetachedClaims(engine, backend);
         reservations = new Reservations(engine, inspection, detachedClaims);
     }
@@ -76,8 +76,7 @@ final class Recipes {
 
     Permits permits(String name, int count, LeaseOptions options) {
         return new Permits(
-                inspection,
-                new PermitLocks(engine, name, count, options.unreported()),
+                new PermitLocks(engine, inspection, name, count, options.unreported()),
                 new Gate(engine, inspection, gateQueues, name, name + "#gate", options.unreported()));
     }
 
@@ -86,7 +85,7 @@ final class Recipes {
         return new SharedLock(
                 threadHolds,
                 readPermits,
-                new PermitLocks(engine, gate, PermitLocks.MOST, options.unreported()),
+                new PermitLocks(engine, inspection, gate, PermitLocks.MOST, options.unreported()),
                 new Gate(engine, inspection, gateQueues, gate, gate, options.unreported()));
     }
 }

@@ -12,8 +12,6 @@ import dev.mortise.lock.internal.recipe.ReportedCall;
 import dev.mortise.lock.internal.recipe.ThreadHolds;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.locks.ReadWriteLock;
 
@@ -28,7 +26,7 @@ import java.util.concurrent.locks.ReadWriteLock;
  * <p>A waiting writer stops new readers. Readers in up to 32 clients can hold the lock at a time, with any number of
  * threads. It excludes neither {@link LockClient#lock} nor {@link LockClient#permits} of the same name.
  *
- * <p><b>Fencing.</b> Every lease is named {@code NAME#shared}, and has a token from one sequence. The resource must accept
+ * <p><b>Fencing.</b> Every lease is named {@code NAME#shared}, and has a token from one sequence, which readers may share. The resource must accept
  * a read only if its token is at least the largest write token, and a write only if its token is at least the largest of
  * both kinds. {@code JdbcFence.checkRead} and {@code checkWrite} do that.
  *
@@ -36,8 +34,9 @@ import java.util.concurrent.locks.ReadWriteLock;
  * hold counts, as {@link ThreadLock} describes. A writer may also read, and keep reading after it stops writing. A reader
  * that tries to write gets an {@link IllegalStateException} at once, because it would wait for itself.
  *
- * <p>A call whose patience has ended still waits for callers that are only entering. Otherwise waiting, interrupts and
- * errors are those of {@link DistributedLock}.
+ * <p>A call whose patience has ended waits at most one more call timeout for callers that are only entering. It then
+ * returns, after at most one pass over the 32 permits of readers. Otherwise waiting, interrupts and errors are those of
+ * {@link DistributedLock}.
  */
 @CheckReturnValue
 public final class SharedLock implements ReadWriteLock {
@@ -129,7 +128,13 @@ public final class SharedLock implements ReadWriteLock {
         Patience patience = new Patience(engine.context(), nanos);
         while (true) {
             try {
-                return gate.pass(patience, passage -> write ? write(passage, patience) : read(passage, patience));
+                return write
+                        ? gate.pass(
+                                Gate.Kind.WRITER,
+                                patience,
+                                behind -> Optional.empty(),
+                                passage -> write(passage, patience))
+                        : read(patience);
             } catch (LeaseLostException e) {
                 if (patience.isOver()) {
                     throw e;
@@ -138,49 +143,47 @@ public final class SharedLock implements ReadWriteLock {
         }
     }
 
-    private Optional<Lease> read(Gate.Passage passage, Patience patience) throws InterruptedException {
-        Optional<Lease> reader = readers.join(passage.gate());
-        if (reader.isEmpty()) {
-            reader = permits.collect(1, patience, passage)
-                    .map(one -> readers.open(passage.gate(), one.iterator().next()));
+    private Optional<Lease> read(Patience patience) throws InterruptedException {
+        ReadPermits.Room room = readers.arrive(permits.name());
+        try {
+            return gate.pass(Gate.Kind.READER, patience, behind -> room.join(gate), passage -> {
+                Optional<Lease> reader = room.reopen(passage.gate());
+                return reader.isPresent()
+                        ? reader
+                        : permits.collect(1, patience, passage)
+                                .map(one ->
+                                        room.add(passage.gate(), one.iterator().next(), true));
+            });
+        } finally {
+            room.leave();
         }
-        return keepIfHeld(passage.gate(), reader);
     }
 
     /** The writer has the gate, and has seen every permit free. */
     private Optional<Lease> downgrade(Lease writer, long nanos) throws InterruptedException {
         writer.ensureHeld();
         Patience patience = new Patience(engine.context(), nanos);
-        List<Lease> held = new ArrayList<>();
-        while (!patience.retrying(() -> permits.scan(held, 1))) {
-            if (patience.isOver()) {
-                return Optional.empty();
+        ReadPermits.Room room = readers.arrive(permits.name());
+        try {
+            while (true) {
+                Optional<Leases> permit = patience.retrying(() -> permits.tryAcquire(1, false));
+                if (permit.isPresent() || patience.isOver()) {
+                    return permit.map(one -> room.add(writer, one.iterator().next(), false));
+                }
+                patience.pause();
             }
-            patience.pause();
+        } finally {
+            room.leave();
         }
-        return keepIfHeld(writer, Optional.of(readers.open(writer, held.get(0))));
     }
 
-    private static Optional<Lease> keepIfHeld(Lease gate, Optional<Lease> reader) {
-        if (!gate.isHeld()) {
-            reader.ifPresent(Lease::close);
-            gate.ensureHeld();
-        }
-        return reader;
-    }
-
-    /** Acquires every permit, because reading its holder would miss a reader whose claim is in quarantine. */
     private Optional<Lease> write(Gate.Passage passage, Patience patience) throws InterruptedException {
         // A writer without patience announces itself only once it has won, so that it refuses no reader in vain.
         if (!patience.isOver()) {
             passage.announce(patience);
         }
-        for (String name : permits.names()) {
-            Optional<Lease> permit = engine.acquire(name, permits.options(), true, patience.left());
-            if (permit.isEmpty()) {
-                return permit;
-            }
-            permit.get().close();
+        if (!permits.visitAll(patience)) {
+            return Optional.empty();
         }
         passage.announce(patience);
         passage.gate().ensureHeld();

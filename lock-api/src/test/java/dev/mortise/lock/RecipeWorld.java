@@ -22,6 +22,10 @@ import java.util.logging.Logger;
 final class RecipeWorld implements AutoCloseable {
     static final long LEASE_MILLIS = 2000;
     static final int CLIENTS = 4;
+    static final long CALL_TIMEOUT_MILLIS = LEASE_MILLIS / 4;
+
+    /** The longest round trip without a fault. */
+    static final long REQUEST_MILLIS = 6;
 
     private static final Set<String> LOCAL = Set.of("guarantees", "toString", "close", "detached");
 
@@ -41,6 +45,9 @@ final class RecipeWorld implements AutoCloseable {
     double pauseRate;
 
     int requests;
+
+    /** The time until which the store holds back all requests, in milliseconds. */
+    long stalledUntil;
 
     /** By client: whether its process has died. Its threads run on, but nothing that they do counts. */
     final boolean[] crashed = new boolean[CLIENTS];
@@ -80,7 +87,7 @@ final class RecipeWorld implements AutoCloseable {
                         return method.invoke(store, arguments);
                     }
                     requests++;
-                    delay(random.nextInt(4));
+                    delay(Math.max(0, stalledUntil - millis()) + random.nextInt(4));
                     failIf(diesNow(client) || cutOff[client] || random.nextDouble() < lossRate);
                     if (method.getName().equals("acquire")) {
                         beforeAcquire.accept(((Claim) arguments[0]).name());

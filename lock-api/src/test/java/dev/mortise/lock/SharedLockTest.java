@@ -3,9 +3,15 @@ package dev.mortise.lock;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
@@ -102,5 +108,63 @@ class SharedLockTest {
         time.advance(client.lease());
         assertThat(second.isHeld()).isFalse();
         assertThat(told).containsExactly("second");
+    }
+
+    @Test
+    void aWritersOwnReadPermitAdmitsNoReaderUntilTheWriteEnds() throws Exception {
+        // Without the writer's announcement, only the closed permit keeps the reader out.
+        assertThat(other.lock("catalog#shared#wait")
+                        .holdFor(Duration.ofSeconds(1))
+                        .tryAcquire())
+                .isPresent();
+        assertThat(lock.writeLock().tryLock(1, TimeUnit.MILLISECONDS)).isTrue();
+        assertThat(lock.readLock().tryLock()).isTrue();
+        time.advance(Duration.ofSeconds(2));
+        assertThat(store.holder("catalog#shared#wait")).isEmpty();
+        assertThat(lock.tryAcquireRead(Duration.ZERO)).isEmpty();
+        lock.writeLock().unlock();
+        assertThat(lock.tryAcquireRead(Duration.ZERO)).isPresent();
+    }
+
+    @Test
+    void readersYieldWithinASecondToAWriterThatCouldNotAnnounceItself() throws Exception {
+        try (Lease first = lock.tryAcquireRead(Duration.ZERO).orElseThrow();
+                Lease gate = other.lock("catalog#shared").acquire()) {
+            assertThat(lock.tryRead(
+                            Duration.ZERO, lease -> assertThat(lease.token()).isEqualTo(first.token())))
+                    .isTrue();
+            time.advance(Duration.ofSeconds(1));
+            assertThat(lock.tryAcquireRead(Duration.ZERO)).isEmpty();
+        }
+        assertThat(store.holders("", 10)).isEmpty();
+    }
+
+    @Test
+    void readersYieldToAWriterOnAStoreThatShowsNoHolder() throws Exception {
+        SharedLock blind = LockClient.builder(ChangedBackend.of(store, "holder", unused -> Optional.empty()))
+                .time(time)
+                .build()
+                .shared("catalog");
+        try (Lease first = blind.tryAcquireRead(Duration.ZERO).orElseThrow();
+                Lease gate = other.lock("catalog#shared").acquire()) {
+            time.advance(Duration.ofSeconds(1));
+            assertThat(blind.tryAcquireRead(Duration.ZERO)).isEmpty();
+        }
+    }
+
+    @Test
+    void aWriterTriesAllPermitsAtOnce() throws Exception {
+        CountDownLatch inFlight = new CountDownLatch(32);
+        LockBackend slow = ChangedBackend.of(new InMemoryBackend(), "acquire", attempt -> {
+            if (((Attempt) attempt).grant().orElseThrow().name().contains("#permit-")) {
+                inFlight.countDown();
+                Awaitility.await().until(() -> inFlight.getCount() == 0);
+            }
+            return attempt;
+        });
+        try (LockClient real = LockClient.builder(slow).build()) {
+            assertThat(real.shared("catalog").tryWrite(Duration.ZERO, lease -> {}))
+                    .isTrue();
+        }
     }
 }

@@ -76,6 +76,21 @@ public final class Engine {
         return waiters.acquireAsync(name, options, patience);
     }
 
+    /** Releases a lease from {@link #acquire} on another thread. A release that fails is retried in the background. */
+    public CompletableFuture<Boolean> releaseAsync(Lease lease) {
+        return release(holdOf(lease), context.workers().waiting());
+    }
+
+    /** Whether this client holds the name. Sends no request. */
+    public boolean holds(String name) {
+        context.lock();
+        try {
+            return holds.ownHold(name) != null;
+        } finally {
+            context.unlock();
+        }
+    }
+
     public Optional<Lease> adopt(Ticket ticket, LeaseOptions options, String newOwner) {
         return adoption.adopt(ticket, options, newOwner);
     }

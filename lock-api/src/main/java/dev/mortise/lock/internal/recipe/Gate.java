@@ -4,26 +4,45 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Permits;
 import dev.mortise.lock.SharedLock;
+import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.engine.Engine;
 import dev.mortise.lock.internal.engine.EngineContext;
 import dev.mortise.lock.internal.engine.LeaseOptions;
-import dev.mortise.lock.spi.Holder;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Lets the callers of {@link Permits} or a {@link SharedLock} scan the permits one at a time, so that none starves.
+ * Serves the callers of {@link Permits} or a {@link SharedLock} that must wait, one at a time, so that none starves.
  *
  * <p>The gate is an ordinary lock. On a store whose waiters poll, the client that has just released it would always get
- * it back. So one thread per client competes: it takes the lock {@code #next}, then the gate, and then releases {@code
- * #next}. A caller that stays in the gate, to wait or to write, also holds {@code #wait}. That tells the callers without
- * patience that they are not merely behind one that passes.
+ * it back. So only the head of a client's queue competes: it takes the lock {@code #next}, then the gate, and then
+ * releases {@code #next}. A caller that stays in the gate, to wait or to write, also holds {@code #wait}. That tells the
+ * other callers to leave room for it, and that they are not merely behind one that passes.
  */
 public final class Gate {
-    /** How often a caller that is out of patience checks whether the gate is closed. */
-    private static final long SLICE = TimeUnit.MILLISECONDS.toNanos(100);
+    private static final long FIRST_SLICE = TimeUnit.MILLISECONDS.toNanos(50);
+    private static final long LONGEST_SLICE = TimeUnit.MILLISECONDS.toNanos(250);
+
+    /** Who waits for the gate. Each kind has its own queue in a client, except that all callers of permits share one. */
+    public enum Kind {
+        ONE_PERMIT,
+        SEVERAL_PERMITS,
+        READER,
+        WRITER;
+
+        /** Whether its bypass can succeed later, while the gate stays held. */
+        private boolean polls() {
+            return this == ONE_PERMIT || this == SEVERAL_PERMITS;
+        }
+    }
+
+    /** A way to succeed without the gate. */
+    public interface Bypass<T> {
+        /** Tries once. The caller is {@code behind} if other threads of this client wait ahead of it. */
+        Optional<T> run(boolean behind) throws InterruptedException;
+    }
 
     public interface Action<T> {
         Optional<T> run(Passage passage) throws InterruptedException;
@@ -59,11 +78,33 @@ public final class Gate {
             });
         }
 
-        private void end() {
-            if (!kept) {
-                flag.ifPresent(Lease::close);
-                gate.close();
+        private <T> Optional<T> run(Action<T> action) throws InterruptedException {
+            try {
+                return action.run(this);
+            } finally {
+                if (!kept) {
+                    flag.ifPresent(Lease::close);
+                    gate.close();
+                }
             }
+        }
+    }
+
+    /** A wait for the gate, which keeps {@code #next} between its slices. */
+    private final class Approach implements AutoCloseable {
+        private Optional<Lease> next = Optional.empty();
+
+        Optional<Lease> enter(long nanos) throws InterruptedException {
+            Patience slice = new Patience(context, nanos);
+            if (next.filter(Lease::isHeld).isEmpty()) {
+                next = engine.acquire(prefix + "#next", options, true, nanos);
+            }
+            return next.isEmpty() ? next : engine.acquire(name, options, true, slice.left());
+        }
+
+        @Override
+        public void close() {
+            next.ifPresent(Lease::close);
         }
     }
 
@@ -90,70 +131,81 @@ public final class Gate {
         return new Gate(engine, inspection, queues, prefix, name, other);
     }
 
-    public boolean hasLocalCallers() {
-        return !queues.isEmpty(name);
-    }
-
     /** Whether a caller has announced that it stays in the gate. */
     public boolean isClosed() {
-        return inspection.hint(prefix + "#wait").isPresent();
+        return engine.holds(prefix + "#wait")
+                || inspection.hint(prefix + "#wait").isPresent();
     }
 
     /**
-     * Runs the action in the gate. When the patience has ended, the caller still waits for those that only pass, unless
-     * one of them has been in the gate for a call timeout.
+     * Returns the result of the bypass or, if that is empty, of the action in the gate. When the patience has ended, the
+     * caller waits up to one more call timeout for those that only pass, unless its bypass has seen all that matters.
      */
-    public <T> Optional<T> pass(Patience patience, Action<T> action) throws InterruptedException {
-        long holder = -1;
-        Patience stalled = patience;
-        for (long least = 0; ; least = SLICE) {
-            GateQueues.Place place = new GateQueues.Place(name, context.now(), patience.left() == Nanos.FOREVER);
-            queues.join(place);
-            try {
-                Optional<Lease> gate = enter(place, patience, least);
-                if (gate.isPresent()) {
-                    Passage passage = new Passage(gate.get());
-                    try {
-                        return action.run(passage);
-                    } finally {
-                        passage.end();
+    public <T> Optional<T> pass(Kind kind, Patience patience, Bypass<T> bypass, Action<T> action)
+            throws InterruptedException {
+        Patience limit = patience.plus(kind == Kind.ONE_PERMIT ? 0 : context.callTimeout());
+        String queue = kind == Kind.WRITER ? name + "#write" : name;
+        GateQueues.Place place = new GateQueues.Place(queue, context.now(), patience.left() == Nanos.FOREVER);
+        try {
+            boolean behind = !queues.isEmpty(queue);
+            Optional<T> result = bypass.run(behind);
+            if (result.isPresent() || limit.isOver() || (behind && givesUp(patience, limit))) {
+                return result;
+            }
+        } catch (LockStoreException e) {
+            // Only the head of the queue retries, so that an outage does not multiply the requests.
+            if (!patience.mayRetry(e)) {
+                throw e;
+            }
+        }
+        queues.join(place);
+        try (Approach approach = new Approach()) {
+            Backoff slices = new Backoff(FIRST_SLICE, LONGEST_SLICE);
+            while (true) {
+                boolean behind = !awaitHead(place, nextWait(patience, limit, false, slices));
+                Optional<T> result = patience.retrying(() -> bypass.run(behind));
+                if (result.isPresent() || givesUp(patience, limit)) {
+                    return result;
+                }
+                if (!behind) {
+                    // An unsliced wait retries by itself.
+                    Optional<Lease> gate = kind.polls()
+                            ? patience.retrying(() -> approach.enter(nextWait(patience, limit, true, slices)))
+                            : approach.enter(nextWait(patience, limit, false, slices));
+                    if (gate.isPresent()) {
+                        approach.close();
+                        return new Passage(gate.get()).run(action);
                     }
                 }
-            } catch (LockStoreException e) {
-                if (e.isTransient() && patience.left() == Nanos.FOREVER) {
-                    queues.giveUp(name, context.now() - context.outageLimit(), e);
-                }
-                throw e;
-            } finally {
-                queues.leave(place);
             }
-            if (isClosed()) {
-                return Optional.empty();
+        } catch (LockStoreException e) {
+            if (e.isTransient() && patience.left() == Nanos.FOREVER) {
+                queues.giveUp(queue, context.now() - context.outageLimit(), e);
             }
-            long current = inspection.hint(name).map(Holder::token).orElse(0L);
-            if (current != holder) {
-                holder = current;
-                stalled = new Patience(context, context.callTimeout());
-            } else if (stalled.isOver()) {
-                return Optional.empty();
-            }
+            throw e;
+        } finally {
+            queues.leave(place);
         }
     }
 
-    private Optional<Lease> enter(GateQueues.Place place, Patience patience, long least) throws InterruptedException {
+    private boolean givesUp(Patience patience, Patience limit) {
+        return patience.isOver() && (limit.isOver() || isClosed());
+    }
+
+    /** After the patience, every wait is sliced, so that the caller notices when the gate closes. */
+    private long nextWait(Patience patience, Patience limit, boolean sliced, Backoff slices) {
+        long left = patience.left();
+        return left > 0 && !sliced ? left : Math.min(left > 0 ? left : limit.left(), context.nextDelay(slices));
+    }
+
+    private boolean awaitHead(GateQueues.Place place, long nanos) throws InterruptedException {
         if (!place.head().isDone()) {
-            context.await(place.head().exceptionally(failure -> null), Math.max(least, patience.left()));
+            context.await(place.head().exceptionally(failure -> null), nanos);
         }
         if (!place.head().isDone()) {
-            return Optional.empty();
+            return false;
         }
         EngineContext.result(place.head());
-        Optional<Lease> next = engine.acquire(prefix + "#next", options, true, Math.max(least, patience.left()));
-        if (next.isEmpty()) {
-            return next;
-        }
-        try (Lease first = next.get()) {
-            return engine.acquire(name, options, true, Math.max(least, patience.left()));
-        }
+        return true;
     }
 }

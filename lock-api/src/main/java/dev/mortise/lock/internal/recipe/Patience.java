@@ -43,6 +43,15 @@ public final class Patience {
         return left() == 0;
     }
 
+    /** Returns a patience that ends this much later. */
+    Patience plus(long nanos) {
+        return new Patience(context, unlimited ? Nanos.FOREVER : end + nanos - context.now());
+    }
+
+    boolean mayRetry(LockStoreException failure) {
+        return failure.isTransient() && context.outageLimit() > 0 && !isOver();
+    }
+
     /** Whether a request was retried. */
     public boolean hasFailed() {
         return failed;
@@ -61,9 +70,7 @@ public final class Patience {
                 return requests.send();
             } catch (LockStoreException e) {
                 giveUp = OptionalLong.of(giveUp.orElse(context.now() + context.outageLimit()));
-                if (!e.isTransient()
-                        || context.outageLimit() == 0
-                        || Nanos.reached(context.now(), giveUp.getAsLong())) {
+                if (!mayRetry(e) || Nanos.reached(context.now(), giveUp.getAsLong())) {
                     throw e;
                 }
                 failed = true;

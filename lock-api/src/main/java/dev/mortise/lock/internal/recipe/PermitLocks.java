@@ -3,17 +3,21 @@ package dev.mortise.lock.internal.recipe;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.Leases;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.engine.Engine;
+import dev.mortise.lock.internal.engine.EngineContext;
 import dev.mortise.lock.internal.engine.LeaseOptions;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 
 /** The locks {@code NAME#permit-0} to {@code NAME#permit-(count-1)}. */
-public record PermitLocks(Engine engine, String name, int count, LeaseOptions options) {
+public record PermitLocks(Engine engine, Inspection inspection, String name, int count, LeaseOptions options) {
     public static final int MOST = 32;
 
     public PermitLocks {
@@ -28,23 +32,58 @@ public record PermitLocks(Engine engine, String name, int count, LeaseOptions op
         return name + "#permit-" + index;
     }
 
-    public List<String> names() {
+    private List<String> names() {
         return IntStream.range(0, count).mapToObj(index -> permit(name, index)).toList();
     }
 
     public PermitLocks withLease(Duration lease) {
         return new PermitLocks(
-                engine, name, count, options.withLease(engine.context().requireLease(lease)));
+                engine,
+                inspection,
+                name,
+                count,
+                options.withLease(engine.context().requireLease(lease)));
     }
 
-    /** Tries each permit once, until {@code held} has the wanted number. Returns whether it has. */
-    public boolean scan(List<Lease> held, int wanted) throws InterruptedException {
+    /**
+     * Tries each permit once, and returns the wanted number or none.
+     *
+     * @param spare whether to leave one free permit to a waiter. All callers leave the same one, the first
+     */
+    public Optional<Leases> tryAcquire(int wanted, boolean spare) throws InterruptedException {
+        int from = spare ? firstFree() + 1 : 0;
+        List<Lease> held = new ArrayList<>();
+        try {
+            return count - from >= wanted && scan(held, wanted, from) ? Optional.of(take(held)) : Optional.empty();
+        } finally {
+            take(held).close();
+        }
+    }
+
+    private int firstFree() {
+        return IntStream.range(0, count)
+                .filter(index -> !engine.holds(permit(name, index))
+                        && inspection.hint(permit(name, index)).isEmpty())
+                .findFirst()
+                .orElse(count);
+    }
+
+    /** Tries each permit from this index once, until {@code held} has the wanted number. Returns whether it has. */
+    private boolean scan(List<Lease> held, int wanted, int from) throws InterruptedException {
         held.removeIf(lease -> !lease.isHeld());
-        int first = engine.context().randomIndex(count);
-        for (int i = 0; i < count && held.size() < wanted; i++) {
-            engine.acquire(permit(name, (first + i) % count), options, false, 0).ifPresent(held::add);
+        int size = count - from;
+        int first = engine.context().randomIndex(size);
+        for (int i = 0; i < size && held.size() < wanted; i++) {
+            engine.acquire(permit(name, from + (first + i) % size), options, false, 0)
+                    .ifPresent(held::add);
         }
         return held.size() == wanted && held.stream().allMatch(Lease::isHeld);
+    }
+
+    private Leases take(List<Lease> held) {
+        Leases all = engine.context().api().leases(held);
+        held.clear();
+        return all;
     }
 
     /**
@@ -56,7 +95,7 @@ public record PermitLocks(Engine engine, String name, int count, LeaseOptions op
     public Optional<Leases> collect(int wanted, Patience patience, Gate.Passage passage) throws InterruptedException {
         List<Lease> held = new ArrayList<>();
         try {
-            while (!patience.retrying(() -> scan(held, wanted))) {
+            while (!patience.retrying(() -> scan(held, wanted, 0))) {
                 if (patience.isOver()) {
                     return Optional.empty();
                 }
@@ -64,11 +103,44 @@ public record PermitLocks(Engine engine, String name, int count, LeaseOptions op
                 passage.announce(patience);
                 patience.pause();
             }
-            Leases all = engine.context().api().leases(held);
-            held.clear();
-            return Optional.of(all);
+            return Optional.of(take(held));
         } finally {
-            engine.context().api().leases(held).close();
+            take(held).close();
         }
+    }
+
+    /**
+     * Acquires and releases every permit, and returns false if one stayed held. Reading their holders would miss a claim
+     * in quarantine. It tries all at once, and then waits for each that it did not get.
+     */
+    public boolean visitAll(Patience patience) throws InterruptedException {
+        List<CompletableFuture<Boolean>> visits =
+                names().stream().map(this::visit).toList();
+        // The engine bounds each request.
+        engine.context().await(CompletableFuture.allOf(visits.toArray(CompletableFuture<?>[]::new)), Nanos.FOREVER);
+        for (int i = 0; i < count; i++) {
+            try {
+                if (EngineContext.result(visits.get(i))) {
+                    continue;
+                }
+            } catch (LockStoreException e) {
+                if (!patience.mayRetry(e)) {
+                    throw e;
+                }
+            }
+            Optional<Lease> permit = engine.acquire(permit(name, i), options, true, patience.left());
+            if (permit.isEmpty()) {
+                return false;
+            }
+            permit.get().close();
+        }
+        return true;
+    }
+
+    private CompletableFuture<Boolean> visit(String permit) {
+        return engine.acquireAsync(permit, options, 0)
+                .thenCompose(lease -> lease.isEmpty()
+                        ? CompletableFuture.completedFuture(false)
+                        : engine.releaseAsync(lease.get()).handle((released, failure) -> true));
     }
 }

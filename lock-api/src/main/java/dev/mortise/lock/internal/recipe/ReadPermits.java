@@ -2,61 +2,192 @@ package dev.mortise.lock.internal.recipe;
 
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.SharedLock;
+import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.engine.Engine;
 import java.lang.ref.WeakReference;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 
-/** The permit that the readers of one {@link SharedLock} in one client share, by the lock's name. Thread-safe. */
+/**
+ * The permit that the readers of one {@link SharedLock} in one client share. Thread-safe.
+ *
+ * <p>A permit is <em>open</em> once a reader has held it and the gate together. Every later writer must then wait for
+ * it, so further readers may join it without the gate, and share that reader's token. It closes when a caller stays in
+ * the gate, which serves fairness only. It is released when it has no reader and none can join it.
+ */
 public final class ReadPermits {
-    /** Only the readers refer to it strongly, so that the client releases a permit whose readers are all leaked. */
-    private final Map<String, WeakReference<Shared>> permits = new HashMap<>();
+    /** How often the readers of an open permit check for a writer that could not announce itself. */
+    private static final long CHECK_INTERVAL = TimeUnit.SECONDS.toNanos(1);
+
+    /** Only the readers refer to a room strongly, so that the client releases a permit whose readers are all leaked. */
+    private final Map<String, WeakReference<Room>> rooms = new HashMap<>();
 
     private final Engine engine;
+    private final Inspection inspection;
 
-    public ReadPermits(Engine engine) {
+    public ReadPermits(Engine engine, Inspection inspection) {
         this.engine = engine;
+        this.inspection = inspection;
     }
 
+    /** Guarded by the enclosing object, like {@link Room}. */
     private static final class Shared {
         final Lease permit;
         int readers;
+
+        /** The released lease of the gate, whose token joining readers get; null unless the permit is open. */
+        @Nullable
+        Lease opener;
+
+        long nextCheck;
+        boolean removed;
 
         Shared(Lease permit) {
             this.permit = permit;
         }
     }
 
-    /** Returns a reader's lease with the gate's name and token, if this client has a permit. */
-    public synchronized Optional<Lease> join(Lease gate) {
-        return Optional.ofNullable(permits.get(gate.name()))
-                .map(WeakReference::get)
-                .filter(shared -> shared.permit.isHeld())
-                .map(shared -> addReader(gate, shared));
-    }
-
-    /** As {@link #join}, for a permit that was just acquired. */
-    public synchronized Lease open(Lease gate, Lease permit) {
-        Shared shared = new Shared(permit);
-        permits.put(gate.name(), new WeakReference<>(shared));
-        return addReader(gate, shared);
-    }
-
-    private Lease addReader(Lease gate, Shared shared) {
-        shared.readers++;
-        String name = gate.name();
-        return engine.derive(
-                gate, List.of(shared.permit), () -> !removeReader(name, shared) || shared.permit.release());
-    }
-
-    /** Returns whether it was the last. */
-    private synchronized boolean removeReader(String name, Shared shared) {
-        if (--shared.readers > 0) {
-            return false;
+    /** Counts the caller as entering until it calls {@link Room#leave}. An open permit is kept for it meanwhile. */
+    public synchronized Room arrive(String name) {
+        Room room = Optional.ofNullable(rooms.get(name)).map(WeakReference::get).orElse(null);
+        if (room == null) {
+            room = new Room(name);
+            rooms.put(name, new WeakReference<>(room));
         }
-        permits.computeIfPresent(name, (unused, current) -> current.refersTo(shared) ? null : current);
-        return true;
+        room.entering++;
+        return room;
+    }
+
+    /** This client's readers of one lock. */
+    public final class Room {
+        private final String name;
+        private int entering;
+        private @Nullable Shared current;
+
+        private Room(String name) {
+            this.name = name;
+        }
+
+        /** Joins the open permit without the gate. If the result is empty, the permit is closed. */
+        public Optional<Lease> join(Gate gate) {
+            Shared shared;
+            boolean check;
+            synchronized (ReadPermits.this) {
+                shared = current;
+                if (shared == null || shared.opener == null) {
+                    return Optional.empty();
+                }
+                check = Nanos.reached(engine.context().now(), shared.nextCheck);
+                if (check) {
+                    shared.nextCheck = engine.context().now() + CHECK_INTERVAL;
+                }
+            }
+            boolean yields = gate.isClosed() || (check && mayHideWriter(shared));
+            synchronized (ReadPermits.this) {
+                Lease opener = shared.opener;
+                if (!yields && opener != null && shared.permit.isHeld()) {
+                    return Optional.of(addReader(opener, shared));
+                }
+                shared.opener = null;
+            }
+            removeIfUnused(shared).ifPresent(Lease::close);
+            return Optional.empty();
+        }
+
+        /** A store that does not show this client's own permit would not show a writer either. */
+        private boolean mayHideWriter(Shared shared) {
+            return inspection.hint(name).isPresent()
+                    || inspection.hint(shared.permit.name()).isEmpty();
+        }
+
+        /** Joins this client's permit, if it has one, and opens it. Throws if the gate is lost. */
+        public Optional<Lease> reopen(Lease gate) {
+            synchronized (ReadPermits.this) {
+                Shared shared = current;
+                if (shared == null || !shared.permit.isHeld()) {
+                    return Optional.empty();
+                }
+                gate.ensureHeld();
+                return Optional.of(open(gate, shared));
+            }
+        }
+
+        /**
+         * Adds a permit that was just acquired, and returns its first reader. Releases it and throws if the gate is lost.
+         *
+         * @param open false for a writer's own permit, which no other reader may join while it writes
+         */
+        public Lease add(Lease gate, Lease permit, boolean open) {
+            if (!gate.isHeld()) {
+                permit.close();
+                gate.ensureHeld();
+            }
+            Shared shared = new Shared(permit);
+            Shared former;
+            Lease reader;
+            synchronized (ReadPermits.this) {
+                former = current;
+                current = shared;
+                reader = open ? open(gate, shared) : addReader(gate, shared);
+            }
+            Optional.ofNullable(former).flatMap(this::removeIfUnused).ifPresent(Lease::close);
+            return reader;
+        }
+
+        public void leave() {
+            Shared shared;
+            synchronized (ReadPermits.this) {
+                entering--;
+                shared = current;
+                forgetIfEmpty();
+            }
+            Optional.ofNullable(shared).flatMap(this::removeIfUnused).ifPresent(Lease::close);
+        }
+
+        private Lease open(Lease gate, Shared shared) {
+            shared.opener = gate;
+            shared.nextCheck = engine.context().now() + CHECK_INTERVAL;
+            return addReader(gate, shared);
+        }
+
+        private Lease addReader(Lease gate, Shared shared) {
+            shared.readers++;
+            return engine.derive(gate, List.of(shared.permit), () -> {
+                Optional<Lease> unused;
+                synchronized (ReadPermits.this) {
+                    shared.readers--;
+                    unused = removeIfUnused(shared);
+                }
+                return unused.map(Lease::release).orElse(true);
+            });
+        }
+
+        /** Returns the permit if the caller must release it. */
+        private Optional<Lease> removeIfUnused(Shared shared) {
+            synchronized (ReadPermits.this) {
+                if (shared.removed
+                        || shared.readers > 0
+                        || (shared == current && shared.opener != null && entering > 0)) {
+                    return Optional.empty();
+                }
+                shared.removed = true;
+                shared.opener = null;
+                if (shared == current) {
+                    current = null;
+                    forgetIfEmpty();
+                }
+                return Optional.of(shared.permit);
+            }
+        }
+
+        private void forgetIfEmpty() {
+            if (entering == 0 && current == null) {
+                rooms.remove(name);
+            }
+        }
     }
 }
