@@ -71,9 +71,11 @@ public final class DistributedLock {
     }
 
     /**
-     * Returns this lock with leases that end one lease length after they were acquired, as with {@link #holdAtMost}. If
-     * the store grants a shorter lease, the client renews it until then.
+     * Returns this lock with leases that end one lease length after they were acquired.
+     *
+     * @deprecated use {@link #holdFor}
      */
+    @Deprecated
     public DistributedLock withoutRenewal() {
         return holdAtMost(lease);
     }
@@ -85,16 +87,15 @@ public final class DistributedLock {
      * @throws IllegalArgumentException if {@code most} is not positive
      */
     public DistributedLock holdAtMost(Duration most) {
-        if (most.isNegative() || most.isZero()) {
-            throw new IllegalArgumentException("holdAtMost must be positive: " + most);
-        }
-        return new DistributedLock(recipes, name, lease, Nanos.of(most));
+        return new DistributedLock(
+                recipes, name, lease, options().limitedTo(most).holdAtMost());
     }
 
     /**
      * Returns this lock with leases that last this long in total, through any number of {@linkplain Lease#detach()
      * hand-overs}, and whether or not a process is alive to renew them. It equals
-     * {@code withLease(total).holdAtMost(total)}.
+     * {@code withLease(total).holdAtMost(total)}. You need not keep the {@link Lease}: only a release or {@link
+     * LockClient#close()} ends the hold early.
      *
      * @throws IllegalArgumentException as {@link #withLease}
      */
@@ -175,7 +176,10 @@ public final class DistributedLock {
         return engine.runIfPresent(tryAcquire(patience), body);
     }
 
-    /** As {@link #run}, and returns the body's result, which may be null. */
+    /**
+     * As {@link #run}, and returns the body's result, which may be null. The lock is released when the body returns, so
+     * it does not cover the work of an unfinished future; a client warns of that once.
+     */
     public <T extends @Nullable Object, E extends Exception> T call(LockFunction<T, E> body)
             throws E, InterruptedException {
         Objects.requireNonNull(body, "body");
@@ -207,49 +211,78 @@ public final class DistributedLock {
     }
 
     /**
-     * As {@link Job#atMostOnce} without patience. That method also tells a finished slot from a blocked one.
+     * Runs the job of this name without patience, and returns false if it was skipped.
      *
-     * @return false if the body was not run
+     * @deprecated use {@link Job#atMostOnce}, which also tells a finished slot from a blocked one
      */
+    @Deprecated
     public <E extends Exception> boolean tryRunOnce(Instant slot, LockBody<E> body) throws E, InterruptedException {
-        return recipes.job(name, options()).atMostOnce(slot, Duration.ZERO, body) == Outcome.RAN;
+        return job().atMostOnce(slot, Duration.ZERO, body) == Outcome.RAN;
     }
 
     /**
-     * As {@link Job#atMostEvery} without patience.
+     * Runs the job of this name without patience, and returns false if it was skipped.
      *
-     * @param interval zero respects the mark without moving it, and does not retry a held lock
+     * @deprecated use {@link Job#atMostEvery}
      */
+    @Deprecated
     public <E extends Exception> boolean tryRunAtMostEvery(Duration interval, LockBody<E> body)
             throws E, InterruptedException {
-        return recipes.job(name, options()).atMostEvery(interval, Duration.ZERO, body) == Outcome.RAN;
+        return job().atMostEvery(interval, Duration.ZERO, body) == Outcome.RAN;
     }
 
-    /** As {@link #tryRunOnce}, but returns the lease, or empty if the job is to be skipped. */
+    /**
+     * Starts a slot of the job of this name.
+     *
+     * @deprecated use {@link Job#tryAcquireOnce}
+     */
+    @Deprecated
     public Optional<Lease> tryAcquireOnce(Instant slot) throws InterruptedException {
-        Job job = recipes.job(name, options());
-        return job.start(job.due(slot));
+        return job().tryAcquireOnce(slot);
     }
 
-    /** As {@link #tryRunAtMostEvery}, but returns the lease, or empty if the job is to be skipped. */
+    /**
+     * Starts an interval of the job of this name.
+     *
+     * @deprecated use {@link Job#tryAcquireAtMostEvery}
+     */
+    @Deprecated
     public Optional<Lease> tryAcquireAtMostEvery(Duration interval) throws InterruptedException {
-        Job job = recipes.job(name, options());
-        return job.start(job.due(interval));
+        return job().tryAcquireAtMostEvery(interval);
     }
 
-    /** The last slot that was marked, or the end of the last interval; empty if this name's {@link Job} has never run. */
+    /**
+     * Reads the mark of the job of this name.
+     *
+     * @deprecated use {@link Job#mark}
+     */
+    @Deprecated
     public Optional<Instant> mark() {
-        return recipes.marks().get(name);
+        return job().mark();
     }
 
-    /** Raises the mark, so that the job is skipped for at least this long from now. A run in progress continues. */
+    /**
+     * Raises the mark of the job of this name.
+     *
+     * @deprecated use {@link Job#skipFor}
+     */
+    @Deprecated
     public void skipFor(Duration time) {
-        recipes.marks().skipFor(name, time);
+        job().skipFor(time);
     }
 
-    /** Forgets the mark, so that any slot can run again. After a {@link LockStoreException}, check {@link #mark()}. */
+    /**
+     * Forgets the mark of the job of this name.
+     *
+     * @deprecated use {@link Job#resetMark}
+     */
+    @Deprecated
     public void resetMark() {
-        recipes.marks().reset(name);
+        job().resetMark();
+    }
+
+    private Job job() {
+        return recipes.job(name, options());
     }
 
     /** Returns a view of this lock as a reentrant {@link java.util.concurrent.locks.Lock}. Does no I/O. */
@@ -303,7 +336,7 @@ public final class DistributedLock {
      * Takes over a lease that was {@linkplain Lease#detach() detached}, ahead of all waiters, with a new, larger token.
      * A ticket works once. After a {@link LockStoreException}, retry with the same ticket on the same client.
      *
-     * <p>If the detached lease had a deadline, from {@link #holdFor}, {@link #holdAtMost} or {@link #withoutRenewal},
+     * <p>If the detached lease had a deadline, from {@link #holdFor} or {@link #holdAtMost},
      * the new lease ends at that deadline too, by this machine's wall clock. This lock's own limit can only shorten it.
      *
      * @return the lease, or empty if the ticket was used or has expired

@@ -25,7 +25,7 @@ import java.util.function.Supplier;
  * Outcome outcome = locks.job("nightly-report").untilDone(scheduled, Duration.ofHours(1), lease -> report(lease));
  * }</pre>
  *
- * <p>The lock of the job's name keeps runs from overlapping, and its {@linkplain DistributedLock#mark() mark} keeps them
+ * <p>The lock of the job's name keeps runs from overlapping, and its {@linkplain #mark() mark} keeps them
  * from repeating. The mark never expires, so use one name per job, of at most 500 bytes; for events, use {@link Once}.
  *
  * <p>A <em>slot</em> is the scheduled time, to the millisecond, and must be the same for all callers. Do not round the
@@ -37,7 +37,7 @@ import java.util.function.Supplier;
  * store with a {@linkplain dev.mortise.lock.spi.Guarantees#quarantines() quarantine}, the first caller after a crash
  * also waits for that.
  *
- * <p>Every method throws {@link IllegalStateException} if the store keeps no marks or the mark is more than a day too far
+ * <p>Every run throws {@link IllegalStateException} if the store keeps no marks or the mark is more than a day too far
  * ahead, {@link LockStoreException} if the body was not run because the store stayed unavailable, and {@link
  * LeaseLostException} as {@link DistributedLock#run} does.
  */
@@ -67,6 +67,11 @@ public final class Job {
         return new Job(engine, marks, inspection, name, options.withLease(context.requireLease(lease)));
     }
 
+    /** Returns this job with runs that lose their lease after this long; see {@link DistributedLock#holdAtMost}. */
+    public Job holdAtMost(Duration most) {
+        return new Job(engine, marks, inspection, name, options.limitedTo(most));
+    }
+
     /**
      * Runs the body unless this slot or a later one was completed. The slot is marked after the body has returned, so if
      * the body throws or its process dies, a caller that is still waiting runs it. Choose a patience that is longer than
@@ -74,7 +79,8 @@ public final class Job {
      * its own body, and a completed later slot supersedes this one.
      *
      * <p>A completed slot repeats only if its runner loses the lease, dies or cannot reach the store between the body and
-     * the mark. In the last case the outcome is still {@link Outcome#RAN}, and a warning is logged.
+     * the mark. In the last case the outcome is still {@link Outcome#RAN}, and a warning is logged. A {@linkplain
+     * LockClient#close() closing client} gives the run one call timeout to finish.
      */
     public <E extends Exception> Outcome untilDone(Instant slot, Duration patience, LockBody<E> body)
             throws E, InterruptedException {
@@ -90,7 +96,10 @@ public final class Job {
         return run(due(slot), patience, true, body);
     }
 
-    /** As {@link #untilDone}, but a completed run makes callers skip the job for {@code interval} from its start. */
+    /**
+     * As {@link #untilDone}, but a completed run makes callers skip the job for {@code interval} from the start of its
+     * call, so that a takeover does not delay the next run. A caller that waited for the run to start skips it too.
+     */
     public <E extends Exception> Outcome untilDoneEvery(Duration interval, Duration patience, LockBody<E> body)
             throws E, InterruptedException {
         return run(due(interval), patience, false, body);
@@ -105,12 +114,41 @@ public final class Job {
         return run(due(interval), patience, true, body);
     }
 
+    /** As {@link #atMostOnce} without patience, but returns the lease for you to close, or empty to skip the job. */
+    public Optional<Lease> tryAcquireOnce(Instant slot) throws InterruptedException {
+        return start(due(slot));
+    }
+
+    /**
+     * As {@link #atMostEvery} without patience, but returns the lease for you to close, or empty to skip the job.
+     *
+     * @param interval zero respects the mark without moving it, and does not retry a held lock
+     */
+    public Optional<Lease> tryAcquireAtMostEvery(Duration interval) throws InterruptedException {
+        return start(due(interval));
+    }
+
+    /** The last slot that was marked, or the end of the last interval; empty if the job has never run. */
+    public Optional<Instant> mark() {
+        return marks.get(name);
+    }
+
+    /** Raises the mark, so that the job is skipped for at least this long from now. A run in progress continues. */
+    public void skipFor(Duration time) {
+        marks.skipFor(name, time);
+    }
+
+    /** Forgets the mark, so that any slot can run again. After a {@link LockStoreException}, check {@link #mark()}. */
+    public void resetMark() {
+        marks.reset(name);
+    }
+
     /**
      * A call is due while the mark is at most {@code from}.
      *
      * @param interval in milliseconds; negative for a slot
      */
-    record Due(long from, long interval) {
+    private record Due(long from, long interval) {
         boolean isSlot() {
             return interval < 0;
         }
@@ -118,9 +156,15 @@ public final class Job {
         Marks.Step step(long now) {
             return new Marks.Step(from, isSlot() ? from + 1 : interval == 0 ? from : Math.max(from, now) + interval);
         }
+
+        /** The step after a run that began at {@code start}. */
+        Marks.Step completed(long start) {
+            Marks.Step step = step(from);
+            return isSlot() || step.onlyChecks() ? step : new Marks.Step(from, Math.max(step.to(), start + 1));
+        }
     }
 
-    Due due(Instant slot) {
+    private Due due(Instant slot) {
         if (slot.isBefore(Instant.ofEpochMilli(1)) || slot.isAfter(LATEST)) {
             throw new IllegalArgumentException(
                     "slot must be after 1970-01-01T00:00:00Z and before the year 10000: " + slot);
@@ -129,7 +173,7 @@ public final class Job {
     }
 
     /** Judged at the start of the call, so that a caller never repeats a run that began while it waited. */
-    Due due(Duration interval) {
+    private Due due(Duration interval) {
         return new Due(marks.wallMillis(), Marks.millis(interval));
     }
 
@@ -141,14 +185,16 @@ public final class Job {
         Objects.requireNonNull(body, "body");
         Admission admission = admit(due, LeaseOptions.patience(patience), markFirst);
         if (admission.lease().isPresent()) {
-            Marks.Step step = due.step(marks.wallMillis());
+            Marks.Step step = due.completed(marks.wallMillis());
+            boolean records = !markFirst && !step.onlyChecks();
             JobEvent.Kind result = JobEvent.Kind.FAILED;
             try {
-                boolean unused = engine.<E>runIfPresent(admission.lease(), lease -> {
+                boolean unused = engine.<Boolean, E>call(admission.lease().get(), records, lease -> {
                     body.run(lease);
-                    if (!markFirst && !step.onlyChecks() && !lease.isLost()) {
+                    if (records && !lease.isLost()) {
                         markDone(lease, step);
                     }
+                    return true;
                 });
                 result = JobEvent.Kind.SUCCEEDED;
             } finally {
@@ -159,7 +205,7 @@ public final class Job {
     }
 
     /** Marks the run as started and returns its lease, or empty if it is to be skipped. */
-    Optional<Lease> start(Due due) throws InterruptedException {
+    private Optional<Lease> start(Due due) throws InterruptedException {
         Optional<Lease> lease = admit(due, 0, true).lease();
         lease.ifPresent(unused -> publish(JobEvent.Kind.STARTED));
         return lease;

@@ -15,7 +15,6 @@ import dev.mortise.lock.internal.engine.LeaseLengths;
 import dev.mortise.lock.internal.engine.LeaseOptions;
 import dev.mortise.lock.internal.engine.SystemTime;
 import dev.mortise.lock.internal.engine.Workers;
-import dev.mortise.lock.internal.recipe.Revocation;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Guarantees;
@@ -248,7 +247,7 @@ public final class LockClient implements AutoCloseable {
      * not this client stays open. Revoking a broken lock changes nothing. A hold that is limited to one lease and was
      * acquired without waiting is never renewed, so its lock stays broken only for its remaining time. No process relies
      * on a ticket with a deadline, an idle {@link Reservation} or the record of {@link Once}, so their locks are freed
-     * at once.
+     * at once. A reservation that is in use stays broken for its user's lease, or not at all if that has expired.
      *
      * @param owner the {@link Holder#owner()} to remove; a later holder is left alone
      * @return the time within which the lock is free, or empty if that owner does not hold it. A {@linkplain
@@ -258,15 +257,18 @@ public final class LockClient implements AutoCloseable {
      */
     @CanIgnoreReturnValue
     public Optional<Duration> revoke(String name, String owner) {
-        return new Revocation(engine.context(), backend)
-                .revoke(Claim.requireName(name), Objects.requireNonNull(owner, "owner"));
+        return recipes.revocation().revoke(Claim.requireName(name), Objects.requireNonNull(owner, "owner"), options());
     }
 
     /**
      * Ends all waits and leases. Waits throw {@link IllegalStateException}. Each holder is told of a {@link Loss}, and
      * {@code run} and {@code call} throw {@link LeaseLostException}. Idempotent.
      *
-     * <p>A lock is released once its loss callbacks and its body have returned. This method waits at most one call
+     * <p>Before that, a running {@link Job#untilDone}, {@link Job#untilDoneEvery}, {@link Once} or call of a {@link
+     * Reservation} gets up to one call timeout to finish and record its success, and no new one starts. One that takes
+     * longer is not recorded.
+     *
+     * <p>A lock is released once its loss callbacks and its body have returned. This method waits at most one more call
      * timeout for them. It then waits for the releases, until the store has acknowledged none for a call timeout. The
      * lock of a body that runs longer is not renewed, but stays held until the body returns or the lease ends; the
      * connections close then. Only the body of an {@link Election} is interrupted.

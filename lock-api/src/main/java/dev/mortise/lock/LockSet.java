@@ -15,6 +15,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Several names that are locked together: a call returns all of their leases or none. Immutable and thread-safe.
@@ -98,18 +99,24 @@ public final class LockSet {
      * @throws LockStoreException if the store did not respond; the client releases the names
      */
     public Optional<Reservation> tryReserve(Duration time) throws InterruptedException {
-        return tryReserve(time, (id, leases) -> true);
+        return this.<RuntimeException>reserve(time, null);
     }
 
     /**
      * As {@link #tryReserve(Duration)}, but first runs {@code opening} under ordinary leases of the names. If it returns
-     * false or throws, the names are free again at once. The time counts from its end.
+     * false or throws, the names are free again at once. The time counts from its end. Until then, a call with the id
+     * is {@linkplain Reservation.Result#IN_USE in use}.
      */
     public <E extends Exception> Optional<Reservation> tryReserve(Duration time, Reservation.Opening<E> opening)
             throws E, InterruptedException {
-        Objects.requireNonNull(opening, "opening");
+        return reserve(time, Objects.requireNonNull(opening, "opening"));
+    }
+
+    private <E extends Exception> Optional<Reservation> reserve(Duration time, Reservation.@Nullable Opening<E> opening)
+            throws E, InterruptedException {
         ReservationId id = ReservationId.create(names);
-        return reservations.<E>reserve(id, time, options, leases -> opening.test(id.text(), leases))
+        return reservations.<E>reserve(
+                        id, time, options, opening == null ? null : leases -> opening.test(id.text(), leases))
                 ? Optional.of(new Reservation(reservations, id, options, 0))
                 : Optional.empty();
     }

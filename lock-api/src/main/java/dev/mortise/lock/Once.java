@@ -9,12 +9,17 @@ import dev.mortise.lock.internal.recipe.DetachedClaims;
 import dev.mortise.lock.internal.recipe.Inspection;
 import dev.mortise.lock.internal.recipe.Patience;
 import dev.mortise.lock.internal.recipe.ReportedCall;
+import dev.mortise.lock.internal.recipe.Revocation;
 import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Consistency;
+import dev.mortise.lock.spi.Holder;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 
 /**
  * Work that is done once although it is requested several times, such as a webhook's event. Immutable and thread-safe.
@@ -26,17 +31,20 @@ import java.util.Objects;
  * <p>The body runs under the lock {@code NAME#once}. When it returns, that lock's claim becomes a record of the success,
  * which expires after the given time; a database keeps the free row until it is pruned. A body that throws, crashes or loses its lease is not remembered, so
  * the next call runs it. The same holds if the store stays unavailable between the body and the record; the outcome is
- * then {@link Outcome#RAN}, and a warning is logged.
+ * then {@link Outcome#RAN}, and a warning is logged. A {@linkplain LockClient#close() closing client} gives the body one
+ * call timeout to finish.
  */
 @CheckReturnValue
 public final class Once {
     private static final Logger LOG = System.getLogger("dev.mortise.lock");
     private static final String ALTERNATIVE = "record finished work in your own data, under an ordinary lock";
+    private static final Duration MOST_SKEW = Duration.ofMinutes(1);
 
     private final Engine engine;
     private final EngineContext context;
     private final Inspection inspection;
     private final DetachedClaims claims;
+    private final Revocation revocation;
     private final String name;
     private final Duration memory;
     private final LeaseOptions options;
@@ -45,6 +53,7 @@ public final class Once {
             Engine engine,
             Inspection inspection,
             DetachedClaims claims,
+            Revocation revocation,
             String name,
             Duration memory,
             LeaseOptions options) {
@@ -53,6 +62,7 @@ public final class Once {
         context.requireHandover("remember finished work", ALTERNATIVE);
         this.inspection = inspection;
         this.claims = claims;
+        this.revocation = revocation;
         this.name = Claim.requireName(name);
         this.memory = claims.requireTime(memory);
         this.options = options;
@@ -65,7 +75,8 @@ public final class Once {
 
     /** Returns this work with another lease length, which is how long a crashed body makes other calls busy. */
     public Once withLease(Duration lease) {
-        return new Once(engine, inspection, claims, name, memory, options.withLease(context.requireLease(lease)));
+        return new Once(
+                engine, inspection, claims, revocation, name, memory, options.withLease(context.requireLease(lease)));
     }
 
     /**
@@ -85,11 +96,10 @@ public final class Once {
         Patience limit = new Patience(context, LeaseOptions.patience(patience));
         ReportedCall call = new ReportedCall(engine, lockName());
         while (true) {
-            Inspection.Tried tried = call.reportingFailure(
-                    () -> limit.retrying(() -> inspection.acquireOrFindHolder(lockName(), options)));
-            tried.lease().ifPresent(call::acquired);
-            if (engine.<E>runIfPresent(tried.lease(), lease -> runAndRemember(lease, body))) {
-                return Outcome.RAN;
+            Inspection.Tried tried = call.reportingFailure(() -> limit.retrying(this::acquire));
+            if (tried.lease().isPresent()) {
+                call.acquired(tried.lease().get());
+                return engine.<Outcome, E>call(tried.lease().get(), true, lease -> runAndRemember(lease, body));
             }
             if (tried.claim()
                     .filter(claim -> Owners.is(claim.owner(), Owners.State.DONE))
@@ -104,7 +114,32 @@ public final class Once {
         }
     }
 
-    private <E extends Exception> void runAndRemember(Lease lease, LockBody<E> body) throws E {
+    private Inspection.Tried acquire() throws InterruptedException {
+        Inspection.Tried tried = inspection.acquireOrFindHolder(lockName(), options);
+        Optional<Holder> overdue = tried.claim().filter(this::isOverdue);
+        if (overdue.isEmpty()) {
+            return tried;
+        }
+        Optional<Duration> unused = revocation.free(lockName(), overdue.get());
+        return inspection.acquireOrFindHolder(lockName(), options);
+    }
+
+    /**
+     * A replicated log restarts its leases after an election, so there the record's deadline counts too, with a margin
+     * for clock skew. Other stores end the record on time, and a caller's fast clock must not end it sooner.
+     */
+    private boolean isOverdue(Holder claim) {
+        Duration margin = Collections.min(List.of(claim.lease().orElse(memory).dividedBy(10), MOST_SKEW));
+        return context.guarantees().consistency() == Consistency.CONSENSUS
+                && Owners.tag(claim.owner())
+                        .filter(tag -> tag.state() == Owners.State.DONE)
+                        .filter(tag -> context.time()
+                                .wallClock()
+                                .isAfter(tag.deadline().plus(margin)))
+                        .isPresent();
+    }
+
+    private <E extends Exception> Outcome runAndRemember(Lease lease, LockBody<E> body) throws E {
         claims.requireHolders(lease, ALTERNATIVE);
         // The body gets a derived lease, so that closing it does not free the lock before the record is written.
         try (Lease derived = engine.derive(lease, List.of(lease), () -> true)) {
@@ -117,6 +152,7 @@ public final class Once {
         } catch (LockStoreException e) {
             LOG.log(Level.WARNING, this + " is done, but its record was not confirmed, so it may run again", e);
         }
+        return Outcome.RAN;
     }
 
     @Override

@@ -11,6 +11,7 @@ import dev.mortise.lock.internal.recipe.PermitLocks;
 import dev.mortise.lock.internal.recipe.ReadPermits;
 import dev.mortise.lock.internal.recipe.ReservationId;
 import dev.mortise.lock.internal.recipe.Reservations;
+import dev.mortise.lock.internal.recipe.Revocation;
 import dev.mortise.lock.internal.recipe.ThreadHolds;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
@@ -24,6 +25,7 @@ final class Recipes {
     private final Inspection inspection;
     private final DetachedClaims detachedClaims;
     private final Reservations reservations;
+    private final Revocation revocation;
     private final ThreadHolds threadHolds = new ThreadHolds();
     private final GateQueues gateQueues = new GateQueues();
     private final ReadPermits readPermits;
@@ -34,6 +36,7 @@ final class Recipes {
         inspection = new Inspection(engine, backend);
         readPermits = new ReadPermits(engine, inspection);
         detachedClaims = new DetachedClaims(engine, backend);
+        revocation = new Revocation(engine.context(), inspection, backend);
         reservations = new Reservations(engine, inspection, detachedClaims);
     }
 
@@ -41,8 +44,8 @@ final class Recipes {
         return engine;
     }
 
-    Marks marks() {
-        return marks;
+    Revocation revocation() {
+        return revocation;
     }
 
     Inspection inspection() {
@@ -54,7 +57,7 @@ final class Recipes {
     }
 
     Once once(String name, Duration memory, LeaseOptions options) {
-        return new Once(engine, inspection, detachedClaims, name, memory, options);
+        return new Once(engine, inspection, detachedClaims, revocation, name, memory, options);
     }
 
     LockSet all(Collection<String> names, LeaseOptions options) {

@@ -32,9 +32,9 @@ public final class Reservation {
     public enum Result {
         /** The call took effect. */
         DONE,
-        /** Nothing was changed, because another call is using the reservation, or died doing so. Retry. */
+        /** Nothing was changed, because another call is opening or using the reservation, or died doing so. Retry. */
         IN_USE,
-        /** The reservation has expired, or was cancelled or completed earlier. Your own data tells which. */
+        /** The reservation has expired, or was cancelled or completed earlier. This is final; your own data tells which. */
         ENDED
     }
 
@@ -79,7 +79,8 @@ public final class Reservation {
     /**
      * Reads the time until the deadline, without getting in the way of other calls.
      *
-     * @return empty if the reservation has ended; zero if a call is still using it past its deadline
+     * @return empty if the reservation has ended; zero if a call is still opening it, or using it past its
+     *     deadline
      */
     public Optional<Duration> remaining() {
         return reservations.remaining(id, patience);

@@ -3,12 +3,17 @@ package dev.mortise.lock;
 import static java.time.Duration.ofSeconds;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.spi.Claim;
 import java.io.IOException;
+import java.lang.ref.WeakReference;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -67,5 +72,36 @@ class CallTest {
             time.advance(ofSeconds(100));
             assertThat(lease.remaining()).isPositive().isLessThan(ofSeconds(seconds));
         });
+    }
+
+    @Test
+    void warnsOnceOfAnUnfinishedFuture() throws Exception {
+        try (LogLines log = new LogLines()) {
+            assertThat(lock.<CompletionStage<Integer>, RuntimeException>call(
+                            lease -> CompletableFuture.completedStage(1)))
+                    .isCompleted();
+            assertThat(log.containing("unfinished future")).isEmpty();
+            assertThat(lock.tryCall(lease -> new CompletableFuture<>().minimalCompletionStage()))
+                    .isPresent();
+            assertThat(lock.tryCall(lease -> new FutureTask<>(() -> 1))).isPresent();
+            assertThat(log.containing("unfinished future"))
+                    .singleElement()
+                    .asString()
+                    .startsWith("WARNING a body of the lock 'a'");
+        }
+    }
+
+    @Test
+    void aFixedHoldOutlastsItsDroppedLease() throws Exception {
+        WeakReference<Lease> dropped =
+                new WeakReference<>(lock.holdFor(ofSeconds(30)).tryAcquire().orElseThrow());
+        await().until(() -> {
+            System.gc();
+            return dropped.get() == null;
+        });
+        time.advance(ofSeconds(29));
+        assertThat(store.holder("a")).isPresent();
+        time.advance(ofSeconds(1));
+        assertThat(store.holder("a")).isEmpty();
     }
 }

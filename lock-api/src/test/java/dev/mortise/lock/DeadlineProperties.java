@@ -30,8 +30,7 @@ class DeadlineProperties extends VirtualTimeProperty {
 
     @Property(tries = 30, seed = "1")
     void anHeirCannotRestartTheHold(@ForAll("seeds") long seed) {
-        UnaryOperator<DistributedLock> tenMinutes =
-                lock -> lock.withLease(Duration.ofMillis(TOTAL)).withoutRenewal();
+        UnaryOperator<DistributedLock> tenMinutes = lock -> lock.holdFor(Duration.ofMillis(TOTAL));
         simulate(seed, tenMinutes, tenMinutes);
     }
 

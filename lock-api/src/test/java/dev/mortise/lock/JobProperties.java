@@ -32,8 +32,8 @@ class JobProperties extends VirtualTimeProperty {
             (client, slot, patience, body) -> client.job("job").untilDone(slot, patience, body);
     private static final Starter AT_MOST_ONCE =
             (client, slot, patience, body) -> client.job("job").atMostOnce(slot, patience, body);
-    private static final Starter TRY_RUN_ONCE = (client, slot, patience, body) ->
-            client.lock("job").tryRunOnce(slot, body) ? Outcome.RAN : Outcome.ALREADY_DONE;
+    private static final Starter RAN_OR_NOT = (client, slot, patience, body) ->
+            AT_MOST_ONCE.start(client, slot, Duration.ZERO, body) == Outcome.RAN ? Outcome.RAN : Outcome.ALREADY_DONE;
     private static final Starter LOCK_ALONE =
             (client, slot, patience, body) -> client.lock("job").tryRun(patience, body) ? Outcome.RAN : Outcome.BUSY;
     private static final Starter IMPATIENT =
@@ -57,12 +57,41 @@ class JobProperties extends VirtualTimeProperty {
 
     @Property(tries = 30, seed = "1")
     void anOutageWhenTheTimerFiresLosesNoSlot(@ForAll("seeds") long seed) {
-        List.of(UNTIL_DONE, AT_MOST_ONCE, TRY_RUN_ONCE).forEach(starter -> outage(seed, starter));
+        List.of(UNTIL_DONE, AT_MOST_ONCE, RAN_OR_NOT).forEach(starter -> outage(seed, starter));
     }
 
     @Property(tries = 30, seed = "1")
     void aHungRunMakesTheNextSlotBusy(@ForAll("seeds") long seed) {
         List.of(UNTIL_DONE, AT_MOST_ONCE).forEach(starter -> hung(seed, starter));
+    }
+
+    /** The first runner fails at any time of the hour, and the other servers wait for it. */
+    @Property(tries = 10, seed = "1")
+    void aTakeoverNeitherRepeatsItsRunNorCancelsTheNext(@ForAll("seeds") long seed) {
+        try (RecipeWorld world = new RecipeWorld(seed)) {
+            long period = 60_000;
+            long failsAfter = world.random.nextLong(period - 2000);
+            List<Long> completed = new ArrayList<>();
+            for (int tick = 0; tick < 2; tick++) {
+                for (LockClient client : world.clients) {
+                    boolean fails = tick == 0 && client.equals(world.clients.get(0));
+                    long fires = tick * period + (fails ? 0 : 100 + world.random.nextInt(500));
+                    world.actors.spawn(() -> world.attempt(() -> {
+                        world.actors.sleep(fires);
+                        Outcome unused = client.job("job").untilDoneEvery(Duration.ofSeconds(55), PATIENCE, lease -> {
+                            world.actors.sleep(fails ? failsAfter : 300);
+                            if (fails) {
+                                throw new BodyFailure();
+                            }
+                            completed.add(fires / period);
+                        });
+                    }));
+                }
+            }
+            world.finish();
+            assertThat(completed).as("one run for each tick").containsExactly(0L, 1L);
+            reached++;
+        }
     }
 
     @Test
@@ -71,7 +100,7 @@ class JobProperties extends VirtualTimeProperty {
         assertFound("repeats only after a failure", seed -> slots(seed, LOCK_ALONE));
         assertFound("already done only if completed", seed -> slots(seed, AT_MOST_ONCE));
         assertFound("the slot runs once", seed -> outage(seed, CHECKS_FIRST));
-        assertFound("a blocked slot is busy", seed -> hung(seed, TRY_RUN_ONCE));
+        assertFound("a blocked slot is busy", seed -> hung(seed, RAN_OR_NOT));
     }
 
     private void slots(long seed, Starter starter) {

@@ -27,11 +27,10 @@ class JobTest {
 
     @Test
     void aPauseOfDaysSkipsUntilItEnds() throws Exception {
-        client.lock("job").skipFor(Duration.ofDays(3));
+        client.job("job").skipFor(Duration.ofDays(3));
         for (int day = 0; day < 3; day++) {
             assertThat(runNow()).isEqualTo(Outcome.ALREADY_DONE);
-            assertThat(other.lock("job").tryRunOnce(time.wallClock(), lease -> {}))
-                    .isFalse();
+            assertThat(other.job("job").tryAcquireOnce(time.wallClock())).isEmpty();
             assertThat(other.job("job").atMostEvery(Duration.ofHours(1), Duration.ZERO, lease -> {}))
                     .isEqualTo(Outcome.ALREADY_DONE);
             time.advance(Duration.ofHours(25));
@@ -41,8 +40,8 @@ class JobTest {
 
     @Test
     void aResetEndsThePauseAndRestoresTheCheckForAWrongClock() throws Exception {
-        client.lock("job").skipFor(Duration.ofDays(3));
-        client.lock("job").resetMark();
+        client.job("job").skipFor(Duration.ofDays(3));
+        client.job("job").resetMark();
         assertThat(runNow()).isEqualTo(Outcome.RAN);
         Instant wrong = time.wallClock().plus(Duration.ofDays(2));
         assertThat(client.job("job").atMostOnce(wrong, Duration.ZERO, lease -> {}))
@@ -65,5 +64,17 @@ class JobTest {
                     assertThat(time.nanoTime()).isEqualTo(start);
                 }))
                 .isEqualTo(Outcome.RAN);
+    }
+
+    @Test
+    void aRunThatOutlastsItsLongestHoldIsLostAndNotMarked() {
+        Job job = client.job("job").holdAtMost(Duration.ofMinutes(2));
+        assertThatThrownBy(() -> job.untilDone(time.wallClock(), Duration.ZERO, lease -> {
+                    time.advance(Duration.ofSeconds(119));
+                    assertThat(lease.isHeld()).isTrue();
+                    time.advance(Duration.ofSeconds(1));
+                }))
+                .isInstanceOf(LeaseLostException.class);
+        assertThat(job.mark()).isEmpty();
     }
 }

@@ -501,7 +501,7 @@ class LockClientTest {
         InMemoryBackend memory = new InMemoryBackend(time);
         try (LockClient holder = LockClient.builder(memory).time(time).build();
                 LockClient locks = LockClient.builder(memory).time(time).build()) {
-            Lease held = holder.lock("n").withoutRenewal().acquire();
+            Lease held = holder.lock("n").holdFor(holder.lease()).acquire();
             assertThat(locks.lock("n").tryAcquire(Duration.ofSeconds(5))).isEmpty();
             try (Lease next = locks.lock("n").acquire()) {
                 assertThat(next.token()).isGreaterThan(held.token());

@@ -6,11 +6,16 @@ import static dev.mortise.lock.RecipeWorld.assertFound;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.RecipeWorld.BodyFailure;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Consistency;
+import dev.mortise.lock.spi.Guarantees;
+import dev.mortise.lock.spi.Holder;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.SplittableRandom;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import org.junit.jupiter.api.Test;
@@ -61,6 +66,39 @@ class OnceProperties extends VirtualTimeProperty {
     @Property(tries = 30, seed = "1")
     void anEventIsBusyThenDoneThenForgotten(@ForAll("seeds") long seed) {
         life(seed, ONCE);
+    }
+
+    /** Only a store that restarts its leases leaves the end of the memory to the caller's clock. */
+    @Property(tries = 30, seed = "1")
+    void restartsOfAReplicatedLogDoNotProlongTheMemory(@ForAll("seeds") long seed) throws Exception {
+        VirtualTime time = new VirtualTime();
+        InMemoryBackend store = new InMemoryBackend(time);
+        Guarantees log = Guarantees.builder(Consistency.CONSENSUS)
+                .exclusionSurvives()
+                .tokensSurvive()
+                .leases(Duration.ofMillis(10), Duration.ofDays(1), Duration.ofMillis(1))
+                .freedWithin(lease -> lease)
+                .outlivesClient(true)
+                .build();
+        LockClient restarting = LockClient.builder(ChangedBackend.of(store, "guarantees", unused -> log))
+                .time(time)
+                .build();
+        assertThat(ONCE.deliver(restarting, lease -> {})).isEqualTo(Outcome.RAN);
+        SplittableRandom random = new SplittableRandom(seed);
+        long forgottenAt = MEMORY.plus(MEMORY.dividedBy(10)).toNanos();
+        for (time.advance(Duration.ofSeconds(1)); time.nanoTime() < forgottenAt; ) {
+            assertThat(ONCE.deliver(restarting, lease -> {})).isEqualTo(Outcome.ALREADY_DONE);
+            Holder record = store.holder("event#once").orElseThrow();
+            assertThat(store.renew(List.of(Claim.of("event#once", record.owner(), MEMORY)
+                                    .granted(MEMORY, record.token(), time.nanoTime())))
+                            .live())
+                    .hasSize(1);
+            time.advance(Duration.ofMillis(1 + random.nextInt(100_000)));
+        }
+        assertThat(ONCE.deliver(LockClient.builder(store).time(time).build(), lease -> {}))
+                .isEqualTo(Outcome.ALREADY_DONE);
+        assertThat(ONCE.deliver(restarting, lease -> {})).isEqualTo(Outcome.RAN);
+        reached++;
     }
 
     @Test

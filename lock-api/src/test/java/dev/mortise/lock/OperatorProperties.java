@@ -53,7 +53,7 @@ class OperatorProperties extends VirtualTimeProperty {
                 // The holder's lease may be longer than the breaker's own.
                 Duration length = Duration.ofMillis(LEASE_MILLIS * (1 + world.random.nextInt(3)));
                 DistributedLock lock = world.clients.get(0).lock("a").withLease(length);
-                Lease stuck = (world.random.nextBoolean() ? lock : lock.withoutRenewal()).acquire();
+                Lease stuck = (world.random.nextBoolean() ? lock : lock.holdFor(length)).acquire();
                 String owner = world.store.holder("a").orElseThrow().owner();
                 CompletableFuture<Optional<Lease>> waiter =
                         world.clients.get(2).lock("a").tryAcquireAsync(Duration.ofDays(1));
@@ -92,8 +92,10 @@ class OperatorProperties extends VirtualTimeProperty {
                     DistributedLock lock = world.anyClient().lock(name);
                     switch (world.random.nextInt(4)) {
                         case 0 ->
-                            assertThat(lock.tryRunOnce(world.time.wallClock(), lease -> {}))
-                                    .isTrue();
+                            assertThat(world.anyClient()
+                                            .job(name)
+                                            .atMostOnce(world.time.wallClock(), Duration.ZERO, lease -> {}))
+                                    .isEqualTo(Outcome.RAN);
                         case 1 -> assertThat(lock.acquire().detach()).isNotEmpty();
                         default -> held.add(lock.acquire());
                     }

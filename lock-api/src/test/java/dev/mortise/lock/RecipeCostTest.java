@@ -47,7 +47,7 @@ class RecipeCostTest {
         assertThat(cost(reserve, true)).as("a client's first").isEqualTo(2 * names + 1);
         assertThat(cost(reserve, false)).as("refused").isEqualTo(2);
         Reservation first = made.get(0);
-        assertThat(cost(first::remaining, Optional.of(TIME))).as("remaining").isEqualTo(names);
+        assertThat(cost(first::remaining, Optional.of(TIME))).as("remaining").isEqualTo(names + 1);
         assertThat(cost(() -> first.extend(TIME.plusMinutes(1)), Result.DONE))
                 .as("extend")
                 .isEqualTo(3 * names + 2);
@@ -57,6 +57,9 @@ class RecipeCostTest {
         assertThat(cost(() -> made.get(1).complete(leases -> {}), Result.DONE))
                 .as("complete")
                 .isEqualTo(3 * names + 2);
+        assertThat(cost(() -> set.tryReserve(TIME, (id, leases) -> true).isPresent(), true))
+                .as("with a callback")
+                .isEqualTo(2 * names + 2);
     }
 
     @Test
@@ -93,6 +96,11 @@ class RecipeCostTest {
     void aRead() throws Exception {
         assertThat(cost(() -> client.shared("s").tryRead(TIME, lease -> {}), true))
                 .isEqualTo(6);
+        try (Lease first = client.shared("s").tryAcquireRead(TIME).orElseThrow()) {
+            assertThat(cost(() -> client.shared("s").tryRead(TIME, lease -> {}), true))
+                    .as("beside another reader")
+                    .isEqualTo(1);
+        }
     }
 
     @Test

@@ -92,13 +92,13 @@ class RecipeEventsTest implements LockListener {
                 .isInstanceOf(IOException.class);
         expect("ACQUIRED j 0", "RELEASED j 0", "job FAILED j");
 
-        assertThat(client.lock("j").tryRunOnce(slot, lease -> {})).isTrue();
+        assertThat(client.job("j").atMostOnce(slot, Duration.ZERO, lease -> {})).isEqualTo(Outcome.RAN);
         expect("ACQUIRED j 0", "RELEASED j 0", "job SUCCEEDED j");
 
-        assertThat(client.lock("j").tryRunOnce(slot, lease -> {})).isFalse();
+        assertThat(client.job("j").atMostOnce(slot, Duration.ZERO, lease -> {})).isEqualTo(Outcome.ALREADY_DONE);
         expect("job ALREADY_DONE j");
 
-        client.lock("j").tryAcquireOnce(slot.plusSeconds(1)).orElseThrow().close();
+        client.job("j").tryAcquireOnce(slot.plusSeconds(1)).orElseThrow().close();
         expect("ACQUIRED j 0", "job STARTED j", "RELEASED j 0");
     }
 

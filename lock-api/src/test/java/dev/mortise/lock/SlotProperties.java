@@ -13,6 +13,7 @@ import net.jqwik.api.Property;
 import org.junit.jupiter.api.Test;
 
 /** Once per slot and at most once per interval, under generated timings and faults. */
+@SuppressWarnings("deprecation") // The released methods of DistributedLock must keep working.
 class SlotProperties extends VirtualTimeProperty {
     private static final int SLOTS = 6;
     private static final long PERIOD = 3000;

@@ -41,7 +41,7 @@ abstract class ShedLockSuite extends AbstractExtensibleLockProviderIntegrationTe
 
     private static boolean isLocked(String name) {
         return observer.holder(name).isPresent()
-                || observer.lock(name).mark().filter(Instant.now()::isBefore).isPresent();
+                || observer.job(name).mark().filter(Instant.now()::isBefore).isPresent();
     }
 
     @Override

@@ -62,7 +62,9 @@ public final class Owners {
         /** Its holder relies on it for at most one lease from the sending of the acquire. */
         NEVER_RENEWED('N'),
         /** It has replaced a holder that may still be working, and keeps the lock closed until it expires. */
-        BROKEN('B');
+        BROKEN('B'),
+        /** It guards a reservation whose id is known, but whose names are not reserved yet. */
+        OPENING('O');
 
         private final char code;
 

@@ -8,6 +8,7 @@ import dev.mortise.lock.Election;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.Leases;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.Outcome;
 import dev.mortise.lock.etcd.EtcdServer;
 import dev.mortise.lock.jdbc.MariaDbServer;
 import dev.mortise.lock.jdbc.PostgresServer;
@@ -90,8 +91,12 @@ class AllStoresTest {
     private static void assertRecipesWork(LockClient client) throws Exception {
         String store = client.toString();
         Instant slot = Instant.now();
-        assertThat(client.lock("job").tryRunOnce(slot, lease -> {})).as(store).isTrue();
-        assertThat(client.lock("job").tryRunOnce(slot, lease -> {})).as(store).isFalse();
+        assertThat(client.job("job").atMostOnce(slot, Duration.ZERO, lease -> {}))
+                .as(store)
+                .isEqualTo(Outcome.RAN);
+        assertThat(client.job("job").atMostOnce(slot, Duration.ZERO, lease -> {}))
+                .as(store)
+                .isEqualTo(Outcome.ALREADY_DONE);
 
         try (Election election = client.lock("r/leader").elect(lease -> new CountDownLatch(1).await());
                 Leases set = client.all("r/b", "r/a").acquire();

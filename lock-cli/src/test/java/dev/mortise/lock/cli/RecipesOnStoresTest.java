@@ -199,6 +199,34 @@ class RecipesOnStoresTest {
     }
 
     @Test
+    void aMonthIsRememberedAndANewReservationHasNotEnded() throws Exception {
+        if (!one.guarantees().outlivesClient()) {
+            assertThat(one.guarantees().whyNoHandover()).isPresent();
+            return;
+        }
+        Duration month = Duration.ofDays(30);
+        assertThat(one.once("monthly", month).run(lease -> {})).isEqualTo(Outcome.RAN);
+        assertThat(two.once("monthly", month).run(lease -> {})).isEqualTo(Outcome.ALREADY_DONE);
+        assertThat(one.lock("long").withLease(month).tryRun(lease -> {})).isTrue();
+        Reservation offer = one.lock("offer")
+                .tryReserve(month, (id, leases) -> {
+                    assertThat(two.reservation(id).remaining()).contains(Duration.ZERO);
+                    assertThat(two.reservation(id).cancel()).isEqualTo(Reservation.Result.IN_USE);
+                    return true;
+                })
+                .orElseThrow();
+        assertThatThrownBy(() -> offer.complete(leases -> {
+                    assertThat(two.revoke(
+                                            "offer",
+                                            two.holder("offer").orElseThrow().owner())
+                                    .orElseThrow())
+                            .isBetween(one.lease(), LONG);
+                    fail(leases);
+                }))
+                .isInstanceOf(ArithmeticException.class);
+    }
+
+    @Test
     void aSlotIsCompletedAlthoughItsFirstRunFails() throws Exception {
         Instant slot = Instant.now();
         AtomicInteger runs = new AtomicInteger();
@@ -217,7 +245,7 @@ class RecipesOnStoresTest {
             }
         });
         assertThat(outcomes).containsExactlyInAnyOrder("failed", "RAN", "ALREADY_DONE", "ALREADY_DONE");
-        one.lock("job").skipFor(Duration.ofDays(3));
+        one.job("job").skipFor(Duration.ofDays(3));
         assertThat(two.job("job").atMostOnce(slot.plusSeconds(1), Duration.ZERO, lease -> {}))
                 .isEqualTo(Outcome.ALREADY_DONE);
     }

@@ -123,7 +123,7 @@ class QuarantineTest extends InterceptedFixture {
     void aBrokenLockEndsWithoutAQuarantine(boolean fixed) throws Exception {
         String uri = "etcd://127.0.0.1:" + server.port() + "?lease=6s";
         try (LockClient locks = LockClient.connect(uri)) {
-            Lease lease = (fixed ? locks.lock("a").withoutRenewal() : locks.lock("a")).acquire();
+            Lease lease = (fixed ? locks.lock("a").holdFor(locks.lease()) : locks.lock("a")).acquire();
             if (fixed) {
                 await().until(() -> lease.remaining().toSeconds() < 3);
             }

@@ -149,8 +149,8 @@ class LockMetricsTest {
     void theNumberOfJobTagsIsBounded() throws Exception {
         LockClient locks = client(new LockMetrics());
         for (int i = 0; i < 150; i++) {
-            assertThat(locks.lock("user-" + i).tryRunAtMostEvery(Duration.ofHours(1), lease -> {}))
-                    .isTrue();
+            assertThat(locks.job("user-" + i).atMostEvery(Duration.ofHours(1), Duration.ZERO, lease -> {}))
+                    .isEqualTo(Outcome.RAN);
         }
         assertThat(calls("(other)", "succeeded")).isEqualTo(50);
     }

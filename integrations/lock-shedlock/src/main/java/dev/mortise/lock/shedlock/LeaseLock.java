@@ -1,6 +1,6 @@
 package dev.mortise.lock.shedlock;
 
-import dev.mortise.lock.DistributedLock;
+import dev.mortise.lock.Job;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Nanos;
@@ -24,13 +24,12 @@ import net.javacrumbs.shedlock.support.LockException;
 final class LeaseLock extends AbstractSimpleLock {
     private static final Logger LOG = System.getLogger("dev.mortise.lock");
 
-    private record Held(
-            DistributedLock lock, Lease lease, ScheduledExecutorService timer, CompletableFuture<Void> ended) {
+    private record Held(Job job, Lease lease, ScheduledExecutorService timer, CompletableFuture<Void> ended) {
         void end() {
             try {
                 if (lease.isHeld()) {
                     // Skips a caller that arrived during this run, however late its request gets the lock.
-                    lock.skipFor(Duration.ZERO);
+                    job.skipFor(Duration.ZERO);
                 }
             } catch (LockStoreException | IllegalStateException e) {
                 LOG.log(Level.DEBUG, "the end of a ShedLock task was not marked", e);
@@ -53,9 +52,8 @@ final class LeaseLock extends AbstractSimpleLock {
         timeout = held.timer().schedule(held::end, most, TimeUnit.NANOSECONDS);
     }
 
-    static SimpleLock start(
-            LockConfiguration configuration, DistributedLock lock, Lease lease, ScheduledExecutorService timer) {
-        Held held = new Held(lock, lease, timer, new CompletableFuture<>());
+    static SimpleLock start(LockConfiguration configuration, Job job, Lease lease, ScheduledExecutorService timer) {
+        Held held = new Held(job, lease, timer, new CompletableFuture<>());
         // A closing client releases a lock when its loss callbacks return, so this callback waits for the task.
         lease.onLoss(loss -> held.ended().join());
         return new LeaseLock(configuration, held);
@@ -85,7 +83,7 @@ final class LeaseLock extends AbstractSimpleLock {
     protected Optional<SimpleLock> doExtend(LockConfiguration extension) {
         if (isValid() && extension.getLockAtLeastFor().compareTo(Duration.ZERO) > 0) {
             try {
-                held.lock().skipFor(extension.getLockAtLeastFor());
+                held.job().skipFor(extension.getLockAtLeastFor());
             } catch (LockStoreException e) {
                 throw translate(e);
             }

@@ -1,6 +1,6 @@
 package dev.mortise.lock.shedlock;
 
-import dev.mortise.lock.DistributedLock;
+import dev.mortise.lock.Job;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockException;
@@ -19,7 +19,7 @@ import net.javacrumbs.shedlock.core.SimpleLock;
 /**
  * A ShedLock provider on any store of Mortise. Thread-safe. It does not close the client.
  *
- * <p>{@code lockAtLeastFor} is the name's {@linkplain DistributedLock#mark() mark}, which outlasts the process. The lock
+ * <p>{@code lockAtLeastFor} is the name's {@linkplain Job#mark() mark}, which outlasts the process. The lock
  * itself is a renewed lease that is released after {@code lockAtMostFor}. So a holder that crashes, or cannot reach the
  * store, loses it after one lease of the client, which may be earlier or later than {@code lockAtMostFor}.
  *
@@ -47,10 +47,10 @@ public final class MortiseLockProvider implements ExtensibleLockProvider {
     /** Returns empty if the thread is interrupted, and preserves the interrupt. */
     @Override
     public Optional<SimpleLock> lock(LockConfiguration configuration) {
-        DistributedLock lock = client.lock(configuration.getName());
+        Job job = client.job(configuration.getName());
         try {
-            return acquire(lock, LeaseLock.fromNow(configuration, configuration.getLockAtLeastFor()))
-                    .map(lease -> LeaseLock.start(configuration, lock, lease, timer));
+            return acquire(job, LeaseLock.fromNow(configuration, configuration.getLockAtLeastFor()))
+                    .map(lease -> LeaseLock.start(configuration, job, lease, timer));
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             return Optional.empty();
@@ -60,11 +60,11 @@ public final class MortiseLockProvider implements ExtensibleLockProvider {
     }
 
     /** A job refuses a mark that is far ahead of its own interval, where ShedLock skips. */
-    private static Optional<Lease> acquire(DistributedLock lock, Duration atLeast) throws InterruptedException {
+    private static Optional<Lease> acquire(Job job, Duration atLeast) throws InterruptedException {
         try {
-            return lock.tryAcquireAtMostEvery(atLeast);
+            return job.tryAcquireAtMostEvery(atLeast);
         } catch (IllegalStateException e) {
-            if (lock.mark().filter(ClockProvider.now()::isBefore).isEmpty()) {
+            if (job.mark().filter(ClockProvider.now()::isBefore).isEmpty()) {
                 throw e;
             }
             System.getLogger("dev.mortise.lock").log(Level.WARNING, "a ShedLock task is skipped: " + e.getMessage());

@@ -65,7 +65,7 @@ final class CallLocks {
             LockClient client, LockedMethod method, LockedMethod.Kind kind, String name, Duration patience)
             throws InterruptedException {
         if (kind == LockedMethod.Kind.AT_MOST_EVERY) {
-            return client.lock(name).tryAcquireAtMostEvery(method.interval()).map(CallLocks::forAnyThread);
+            return client.job(name).tryAcquireAtMostEvery(method.interval()).map(CallLocks::forAnyThread);
         }
         if (kind == LockedMethod.Kind.PERMITS) {
             Optional<Lease> enclosing = CurrentLease.all().stream()

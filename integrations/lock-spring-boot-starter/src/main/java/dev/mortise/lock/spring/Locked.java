@@ -54,7 +54,7 @@ public @interface Locked {
     /**
      * Skips the call if one was started less than this long ago, by any instance, or is still running. For
      * {@code @Scheduled} methods: choose less than the schedule's period. See {@link
-     * dev.mortise.lock.DistributedLock#tryRunAtMostEvery}. It implies {@link IfBusy#SKIP}, and takes no patience.
+     * dev.mortise.lock.Job#atMostEvery}. It implies {@link IfBusy#SKIP}, and takes no patience.
      */
     String atMostEvery() default "";
 

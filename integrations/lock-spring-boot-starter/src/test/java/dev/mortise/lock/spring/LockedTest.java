@@ -208,7 +208,7 @@ class LockedTest {
             work.hourly(runs::incrementAndGet);
             work.hourly(runs::incrementAndGet);
             assertThat(runs).hasValue(1);
-            assertThat(rival.lock("report").tryAcquireAtMostEvery(Duration.ofHours(1)))
+            assertThat(rival.job("report").tryAcquireAtMostEvery(Duration.ofHours(1)))
                     .isEmpty();
         });
     }

@@ -40,6 +40,7 @@ public final class Engine {
     private final Detachment detachment;
     private final Adoption adoption;
     private final Shutdown shutdown;
+    private final UnfinishedResults unfinishedResults = new UnfinishedResults();
 
     public Engine(EngineContext context) {
         this.context = context;
@@ -226,10 +227,17 @@ public final class Engine {
 
     /** Runs the body and releases the lease. Throws if the lease was lost at any time. */
     public <T extends @Nullable Object, E extends Exception> T call(Lease lease, LockFunction<T, E> body) throws E {
-        enterBody(lease);
+        return call(lease, false, body);
+    }
+
+    /** As the other form. If the body {@code records} its success at its end, a closing client lets it finish. */
+    public <T extends @Nullable Object, E extends Exception> T call(
+            Lease lease, boolean records, LockFunction<T, E> body) throws E {
+        enterBody(lease, records);
         T result;
         try (lease) {
             result = body.call(lease);
+            unfinishedResults.check(lease.name(), result);
         } catch (Throwable e) {
             context.api()
                     .control(lease)
@@ -273,11 +281,15 @@ public final class Engine {
 
     /** Until {@link #exitBody}, a closing client does not release this lease. Throws if it is already lost. */
     public void enterBody(Lease lease) {
+        enterBody(lease, false);
+    }
+
+    private void enterBody(Lease lease, boolean records) {
         List<Lease> parts =
                 context.api().control(lease) instanceof DerivedLease derived ? derived.parts() : List.of(lease);
         try {
-            shutdown.enterBody(lease, parts.stream().map(this::holdOf).toList());
-        } catch (LeaseLostException e) {
+            shutdown.enterBody(lease, parts.stream().map(this::holdOf).toList(), records);
+        } catch (LeaseLostException | IllegalStateException e) {
             lease.close();
             throw e;
         }

@@ -1,7 +1,9 @@
 package dev.mortise.lock.internal.engine;
 
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.Owners;
 import java.time.Duration;
+import java.util.Optional;
 
 /**
  * The lease length that a caller requests, and the limit of its hold.
@@ -9,18 +11,32 @@ import java.time.Duration;
  * @param holdAtMost in nanoseconds; {@link Nanos#FOREVER} for no limit
  * @param reported whether listeners are told of the wait and of the lease's start and end. A recipe's own steps are
  *     not what the user did, so it reports through {@code ReportedCall} instead
+ * @param flag written into the owner id of each claim
  */
-public record LeaseOptions(Duration lease, long holdAtMost, boolean reported) {
+public record LeaseOptions(Duration lease, long holdAtMost, boolean reported, Optional<Owners.Flag> flag) {
     public LeaseOptions(Duration lease, long holdAtMost) {
-        this(lease, holdAtMost, true);
+        this(lease, holdAtMost, true, Optional.empty());
     }
 
     public LeaseOptions unreported() {
-        return new LeaseOptions(lease, holdAtMost, false);
+        return new LeaseOptions(lease, holdAtMost, false, flag);
     }
 
     public LeaseOptions withLease(Duration other) {
-        return new LeaseOptions(other, holdAtMost, reported);
+        return new LeaseOptions(other, holdAtMost, reported, flag);
+    }
+
+    /** Checks and sets a user's limit of the hold. */
+    public LeaseOptions limitedTo(Duration most) {
+        if (most.isNegative() || most.isZero()) {
+            throw new IllegalArgumentException("holdAtMost must be positive: " + most);
+        }
+        return new LeaseOptions(lease, Nanos.of(most), reported, flag);
+    }
+
+    /** The hold has no limit, because a limit may need a flag of its own. */
+    public LeaseOptions flagged(Owners.Flag other) {
+        return new LeaseOptions(lease, Nanos.FOREVER, reported, Optional.of(other));
     }
 
     /** Checks a user's patience, and converts it to nanoseconds. */

@@ -14,10 +14,13 @@ import java.util.concurrent.CompletableFuture;
  * and body have returned, or else at its deadline.
  */
 final class Shutdown {
-    private record Body(Thread thread, List<Hold> holds, CompletableFuture<Void> returned) {}
+    private record Body(Thread thread, List<Hold> holds, boolean records, CompletableFuture<Void> returned) {}
 
     /** Guarded by the engine's mutex. */
     private final Map<Lease, Body> bodies = new HashMap<>();
+
+    /** Whether {@link #close} was called. Guarded by the engine's mutex. */
+    private boolean closing;
 
     private final EngineContext context;
     private final Undos undos;
@@ -33,12 +36,19 @@ final class Shutdown {
         this.adoption = adoption;
     }
 
-    /** Registers a body that runs on this thread. Throws if the lease is already lost. */
-    void enterBody(Lease lease, List<Hold> needed) {
+    /**
+     * Registers a body that runs on this thread. Throws if the lease is already lost.
+     *
+     * @param records whether it ends by recording its success. A closing client starts such a body only within another
+     */
+    void enterBody(Lease lease, List<Hold> needed, boolean records) {
         context.lock();
         try {
             lease.ensureHeld();
-            bodies.put(lease, new Body(Thread.currentThread(), needed, new CompletableFuture<>()));
+            if (closing && records && bodies.values().stream().noneMatch(body -> body.records() && isCaller(body))) {
+                throw context.closedException();
+            }
+            bodies.put(lease, new Body(Thread.currentThread(), needed, records, new CompletableFuture<>()));
         } finally {
             context.unlock();
         }
@@ -54,12 +64,14 @@ final class Shutdown {
     }
 
     /**
-     * Waits at most one call timeout for the holders, then for the releases. Does nothing if already closed.
+     * Lets the bodies that record a success finish. Then waits at most one call timeout for the holders, and then for
+     * the releases. Does nothing if already closed.
      *
      * @param dispose closes the backend and the threads. While a holder still works it is deferred, because closing a
      *     session would end the claims in it
      */
     void close(Runnable dispose) {
+        awaitRecords();
         List<CompletableFuture<Void>> all = new ArrayList<>();
         List<CompletableFuture<Void>> awaited = new ArrayList<>();
         context.lock();
@@ -104,6 +116,28 @@ final class Shutdown {
                     .thenRunAsync(dispose, context.workers().waiting());
         } else {
             dispose.run();
+        }
+    }
+
+    /**
+     * Waits at most one call timeout, and signals no loss meanwhile. A body that returns after that signal may have
+     * stopped early, so it is never recorded.
+     */
+    private void awaitRecords() {
+        List<CompletableFuture<Void>> running;
+        context.lock();
+        try {
+            closing = true;
+            running = bodies.values().stream()
+                    .filter(body -> body.records() && !isCaller(body))
+                    .filter(body -> body.holds().stream().noneMatch(hold -> hold.state() == Hold.State.LOST))
+                    .map(Body::returned)
+                    .toList();
+        } finally {
+            context.unlock();
+        }
+        if (!running.isEmpty()) {
+            context.workers().here().awaitUninterruptibly(within(context.callTimeout(), allOf(running)));
         }
     }
 

@@ -251,6 +251,8 @@ final class Waiter {
         if (neverRenewed) {
             owner = Owners.flagged(owner, Owners.Flag.NEVER_RENEWED);
             firstSentAt = sentAt;
+        } else if (options.flag().isPresent()) {
+            owner = Owners.flagged(owner, options.flag().get());
         }
         Claim next = context.limited(Claim.of(name, owner, options.lease()), options.holdAtMost());
         claim = next;

@@ -61,7 +61,7 @@ public final class Marks {
                     "the job '" + Claim.printable(name) + "' in " + context.store()
                             + " is marked as done until " + Instant.ofEpochMilli(mark)
                             + ", more than a day too far ahead;"
-                            + " check the clocks and intervals of its callers, then call resetMark() or run mortise mark --reset with its name");
+                            + " check the clocks and intervals of its callers, then call Job.resetMark() or run mortise mark --reset with its name");
         }
     }
 

@@ -17,11 +17,13 @@ import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The protocol of reservations. Each name has a detached claim whose owner id carries the reservation's digest and
@@ -63,9 +65,13 @@ public final class Reservations {
         context.requireHandover("keep a reservation", ALTERNATIVE);
     }
 
-    /** Returns whether the names are now reserved. */
+    /**
+     * Returns whether the names are now reserved.
+     *
+     * @param opening null if nobody learns the id before this returns
+     */
     public <E extends Exception> boolean reserve(
-            ReservationId id, Duration time, LeaseOptions options, Condition<E> opening)
+            ReservationId id, Duration time, LeaseOptions options, @Nullable Condition<E> opening)
             throws E, InterruptedException {
         requireSupported();
         Duration length = claims.requireTime(time);
@@ -79,13 +85,25 @@ public final class Reservations {
                 held.add(lease.get());
             }
             claims.requireHolders(held.get(0), ALTERNATIVE);
-            AtomicBoolean wanted = new AtomicBoolean();
-            Leases leases = derive(held, List.of());
-            engine.<E>run(leases, () -> wanted.set(opening.test(leases)));
-            if (wanted.get()) {
-                open(held, new Owners.Tag(Owners.State.RESERVED, id.digest(), now().plus(length)));
+            if (opening == null) {
+                open(held, id, length, () -> {});
+                return true;
             }
-            return wanted.get();
+            // The guard tells those who learn the id that the reservation has not ended.
+            Lease guard = inspection
+                    .acquireOrFindHolder(guardOf(id.digest()), options.flagged(Owners.Flag.OPENING))
+                    .lease()
+                    .orElseThrow(() -> LockStoreException.transientFailure(
+                            context.store(), "the guard of a new reservation was refused", "retry", false, null));
+            return engine.<Boolean, E>call(guard, true, unused -> {
+                AtomicBoolean wanted = new AtomicBoolean();
+                Leases leases = derive(held, List.of(guard));
+                engine.<E>run(leases, () -> wanted.set(opening.test(leases)));
+                if (wanted.get()) {
+                    open(held, id, length, guard::ensureHeld);
+                }
+                return wanted.get();
+            });
         } finally {
             context.api().leases(held).close();
         }
@@ -105,7 +123,9 @@ public final class Reservations {
         return tried.lease();
     }
 
-    private void open(List<Lease> held, Owners.Tag tag) {
+    /** Undoes the reservation if {@code confirm} throws afterwards. */
+    private void open(List<Lease> held, ReservationId id, Duration length, Runnable confirm) {
+        Owners.Tag tag = new Owners.Tag(Owners.State.RESERVED, id.digest(), now().plus(length));
         List<Claim> sent = new ArrayList<>();
         try {
             for (Lease lease : held) {
@@ -113,6 +133,7 @@ public final class Reservations {
                 sent.add(claim);
                 claims.replace(lease, claim);
             }
+            confirm.run();
         } catch (RuntimeException e) {
             sent.forEach(engine::undo);
             throw e;
@@ -120,14 +141,23 @@ public final class Reservations {
     }
 
     public Optional<Duration> remaining(ReservationId id, long patience) {
-        return new Patience(context, patience)
-                .retryingUninterruptibly(() -> deadline(read(id.digest(), id.names()))
-                        .flatMap(deadline -> {
-                            Duration left = Duration.between(now(), deadline);
-                            return left.compareTo(Duration.ZERO) > 0
-                                    ? Optional.of(left)
-                                    : inspection.claim(guardOf(id.digest())).map(user -> Duration.ZERO);
-                        }));
+        return new Patience(context, patience).retryingUninterruptibly(() -> remaining(id));
+    }
+
+    /** Reads the clock, then the guard, then the names, so that it misses no call that can keep the reservation. */
+    private Optional<Duration> remaining(ReservationId id) {
+        Instant start = now();
+        Optional<Holder> guard = inspection.claim(guardOf(id.digest()));
+        List<Optional<Holder>> found = read(id.digest(), id.names());
+        Optional<Instant> deadline = deadline(found);
+        if (deadline.filter(start::isBefore).isPresent()) {
+            return Optional.of(Collections.max(List.of(Duration.ZERO, Duration.between(now(), deadline.get()))));
+        }
+        return guard.filter(user -> deadline.isEmpty()
+                        ? Owners.has(user.owner(), Owners.Flag.OPENING)
+                        : found.stream()
+                                .anyMatch(claim -> Owners.is(claim.orElseThrow().owner(), Owners.State.IN_USE)))
+                .map(user -> Duration.ZERO);
     }
 
     public Status extend(ReservationId id, Duration time, LeaseOptions options, long patience)
@@ -160,7 +190,8 @@ public final class Reservations {
             Optional<Lease> guard = patience.retrying(() -> inspection.acquireOrFindHolder(guardOf(digest), options))
                     .lease();
             if (guard.isPresent()) {
-                return engine.<Status, E>call(guard.get(), held -> useUnder(held, digest, names, options, change));
+                return engine.<Status, E>call(
+                        guard.get(), true, held -> useUnder(held, digest, names, options, change));
             }
             if (patience.isOver()) {
                 return Status.IN_USE;
@@ -169,7 +200,7 @@ public final class Reservations {
         }
     }
 
-    private static String guardOf(String digest) {
+    static String guardOf(String digest) {
         return "#reservation/" + digest;
     }
 
@@ -178,15 +209,15 @@ public final class Reservations {
         List<Optional<Holder>> found = Patience.ofCleanup(context).retryingUninterruptibly(() -> read(digest, names));
         Instant deadline = deadline(found).orElse(Instant.EPOCH);
         boolean live = !isOver(deadline);
-        Owners.Tag inUse = new Owners.Tag(Owners.State.IN_USE, digest, deadline);
+        Owners.Tag tag = new Owners.Tag(live ? Owners.State.IN_USE : Owners.State.RESERVED, digest, deadline);
         List<Lease> held = new ArrayList<>();
         Instant next;
         try {
             for (int i = 0; i < names.size(); i++) {
-                adopt(guard, names.get(i), found.get(i), inUse, options).ifPresent(held::add);
+                adopt(guard, names.get(i), found.get(i), tag, options).ifPresent(held::add);
             }
-            // A missing name ends the whole set.
-            live &= held.size() == names.size();
+            // A missing name ends the whole set. So does the deadline, until the claims show that they are in use.
+            live &= held.size() == names.size() && !isOver(deadline);
             next = live ? change.apply(derive(held, List.of(guard)), deadline) : Instant.EPOCH;
         } catch (Throwable e) {
             leave(held, digest, deadline).ifPresent(failure -> LOG.log(Level.DEBUG, "a claim stays in use", failure));

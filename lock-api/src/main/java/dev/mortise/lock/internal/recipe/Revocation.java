@@ -1,8 +1,10 @@
 package dev.mortise.lock.internal.recipe;
 
+import dev.mortise.lock.Lease;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.internal.engine.EngineContext;
+import dev.mortise.lock.internal.engine.LeaseOptions;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Holder;
@@ -18,15 +20,17 @@ import java.util.Optional;
  */
 public final class Revocation {
     private final EngineContext context;
+    private final Inspection inspection;
     private final LockBackend backend;
 
-    public Revocation(EngineContext context, LockBackend backend) {
+    public Revocation(EngineContext context, Inspection inspection, LockBackend backend) {
         this.context = context;
+        this.inspection = inspection;
         this.backend = backend;
     }
 
     /** Returns the time within which the lock is free, or empty if this owner does not hold it. */
-    public Optional<Duration> revoke(String name, String owner) {
+    public Optional<Duration> revoke(String name, String owner, LeaseOptions options) {
         context.requireOpen();
         Holder holder =
                 backend.holder(name).filter(h -> h.owner().equals(owner)).orElse(null);
@@ -41,25 +45,73 @@ public final class Revocation {
                     + "' from its holder without the risk of two holders; stop the process "
                     + Claim.printable(holder.label()) + " instead, and the lock ends with its lease");
         }
-        Duration lease = context.fitLease(holder.lease().orElseThrow());
-        Grant held = Claim.of(name, owner, lease).granted(lease, holder.token(), context.now());
         if (Owners.isDetached(owner)) {
-            return backend.adopt(held, Claim.of(name, brokenOwner(), lease)).map(heir -> {
-                boolean unused = backend.release(heir.claim());
-                return Duration.ZERO;
-            });
+            return free(name, holder);
         }
+        Optional<Owners.Tag> inUse = Owners.tag(owner);
+        if (inUse.isPresent()) {
+            return revokeInUse(name, holder, Reservations.guardOf(inUse.get().digest()), options);
+        }
+        return close(name, holder, reliedOn(holder));
+    }
+
+    /** Frees a claim on which no process relies. Returns zero, or empty if the claim has changed. */
+    public Optional<Duration> free(String name, Holder holder) {
+        // A short lease, because the heir keeps the name if its release fails.
+        Claim heir = Claim.of(name, brokenOwner(), context.fitLease(Duration.ofNanos(4 * context.callTimeout())));
+        Patience limit = Patience.ofCleanup(context);
+        return limit.retryingUninterruptibly(() -> backend.adopt(grantOf(name, holder), heir))
+                .map(grant -> {
+                    boolean unused = limit.retryingUninterruptibly(() -> backend.release(heir));
+                    return Duration.ZERO;
+                });
+    }
+
+    /** The claim's lease reaches the reservation's deadline, but its user relies on it only while it holds the guard. */
+    private Optional<Duration> revokeInUse(String name, Holder holder, String guard, LeaseOptions options) {
+        Inspection.Tried tried = Patience.ofCleanup(context)
+                .retryingUninterruptibly(() -> inspection.acquireOrFindHolder(guard, options));
+        if (tried.lease().isPresent()) {
+            try (Lease held = tried.lease().get()) {
+                return free(name, holder);
+            }
+        }
+        Duration lease = reliedOn(holder);
+        return close(
+                name,
+                holder,
+                tried.claim()
+                        .filter(user -> user.lease().isPresent())
+                        .filter(user -> user.state() == Holder.State.BROKEN
+                                || close(guard, user, reliedOn(user)).isPresent())
+                        .map(this::reliedOn)
+                        .filter(shorter -> shorter.compareTo(lease) < 0)
+                        .orElse(lease));
+    }
+
+    /** How long the holder may rely on its claim after an adopt. */
+    private Duration reliedOn(Holder holder) {
+        Duration lease = context.fitLease(holder.lease().orElseThrow());
         // A store may round the remaining time down to its unit.
         Duration rest = context.fitLease(holder.rest().plus(context.guarantees().granularity()));
-        Duration closed = Owners.has(owner, Owners.Flag.NEVER_RENEWED) && rest.compareTo(lease) < 0 ? rest : lease;
+        return Owners.has(holder.owner(), Owners.Flag.NEVER_RENEWED) && rest.compareTo(lease) < 0 ? rest : lease;
+    }
+
+    private Grant grantOf(String name, Holder holder) {
+        Duration lease = context.fitLease(holder.lease().orElse(holder.rest()));
+        return Claim.of(name, holder.owner(), lease).granted(lease, holder.token(), context.now());
+    }
+
+    private Optional<Duration> close(String name, Holder holder, Duration closed) {
         // The heir is never undone, even after an unknown outcome: it is what keeps the next holder out.
         Claim broken = context.limited(Claim.of(name, brokenOwner(), closed), Nanos.of(closed));
         return Patience.ofCleanup(context)
-                .retryingUninterruptibly(() -> backend.adopt(held, broken).map(heir -> {
-                    // A store may start the heir's lease before the holder's last renewal.
-                    Renewal unused = backend.renew(List.of(heir));
-                    return context.guarantees().freedWithin(closed);
-                }));
+                .retryingUninterruptibly(() -> backend.adopt(grantOf(name, holder), broken)
+                        .map(heir -> {
+                            // A store may start the heir's lease before the holder's last renewal.
+                            Renewal unused = backend.renew(List.of(heir));
+                            return context.guarantees().freedWithin(closed);
+                        }));
     }
 
     /** The label is changed too, because clients that do not know the flag would take it for a leader's address. */

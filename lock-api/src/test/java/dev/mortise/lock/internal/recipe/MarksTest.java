@@ -17,6 +17,7 @@ import java.time.Instant;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 
+@SuppressWarnings("deprecation") // The released methods of DistributedLock must keep working. They delegate to Job.
 class MarksTest {
     private final VirtualTime time = new VirtualTime();
     private final InMemoryBackend store = new InMemoryBackend(time);

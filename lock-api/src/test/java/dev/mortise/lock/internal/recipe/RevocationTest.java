@@ -73,6 +73,7 @@ class RevocationTest {
     }
 
     @Test
+    @SuppressWarnings("deprecation") // The released withoutRenewal must keep working.
     void onlyAHoldThatIsNeverRenewedShortensTheWait() throws Exception {
         assertThat(secondsClosed(holder.lock("a").holdFor(TEN).acquire())).isEqualTo(4);
         assertThat(secondsClosed(holder.lock("a").withoutRenewal().tryAcquire().orElseThrow()))

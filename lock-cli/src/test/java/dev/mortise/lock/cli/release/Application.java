@@ -29,6 +29,7 @@ import java.util.Properties;
  * A program that uses released API only. Its arguments are a store URI and options. It reads one command per line and
  * prints one response for each.
  */
+@SuppressWarnings("deprecation") // It is also compiled against releases that lack the replacements.
 final class Application {
     static final String RESPONSE = "response ";
 

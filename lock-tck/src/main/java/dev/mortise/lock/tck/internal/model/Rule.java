@@ -459,7 +459,7 @@ public enum Rule {
             "Is the mark as durable as a grant when it is confirmed? Is it tied to a session or a lease?"),
     R9_7(
             "Among four clients, each of 100 slots MUST run exactly once without faults, and at most once with lost responses.",
-            "This is tryRunOnce as users see it.",
+            "This is atMostOnce as users see it.",
             Scope.MARKS,
             "See 9.1 to 9.4. Does a read see every confirmed advance?"),
     R9_8(

@@ -80,10 +80,8 @@ final class RevokeTrials {
     private static void fixedHold(Trial trial) throws InterruptedException {
         LockBackend next = trial.connect();
         LockClient breaker = trial.client(trial.connect(), trial.longLease());
-        Lease lease = trial.client(trial.connect(), trial.shortLease())
-                .lock(trial.newName())
-                .withoutRenewal()
-                .acquire();
+        LockClient holder = trial.client(trial.connect(), trial.shortLease());
+        Lease lease = holder.lock(trial.newName()).holdFor(holder.lease()).acquire();
         Trial.sleepUntil(System.nanoTime() + lease.remaining().toNanos() / 2);
         String owner = next.holder(lease.name()).map(Holder::owner).orElse("tck~gone");
         Duration freeIn = revoke(breaker, lease.name(), owner, lease::isHeld);

@@ -4,6 +4,7 @@ import static dev.mortise.lock.tck.internal.rules.Trial.require;
 
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Outcome;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
@@ -46,7 +47,8 @@ final class SlotTrials {
         AtomicInteger runs = new AtomicInteger();
         Trial.Indexed attempt = i -> {
             try {
-                boolean unused = clients.get(i).lock(name).tryRunOnce(slot, lease -> runs.incrementAndGet());
+                Outcome unused =
+                        clients.get(i).job(name).atMostOnce(slot, Duration.ZERO, lease -> runs.incrementAndGet());
             } catch (LockStoreException e) {
                 if (!mayFail) {
                     throw e;
