@@ -8,9 +8,12 @@ import org.jspecify.annotations.Nullable;
 
 /** How {@code mortise run} gets its lock: by waiting, or only if the job is due. */
 interface Admission {
+    /** The end of a run. It is not complete if the command may have been cut short, whatever its exit code. */
+    record Exit(int code, boolean complete) {}
+
     interface Work {
-        /** Runs the command, releases the lease if asked to, and returns the exit code. */
-        int run(Lease lease, boolean release) throws Failure, InterruptedException;
+        /** Runs the command, and releases the lease if asked to. */
+        Exit run(Lease lease, boolean release) throws Failure, InterruptedException;
     }
 
     interface Connector {
@@ -34,7 +37,7 @@ interface Admission {
                     }
                     return conflict;
                 }
-                return work.run(lease.get(), true);
+                return work.run(lease.get(), true).code();
             }
         };
     }

@@ -103,6 +103,10 @@ final class Commands {
                         "DURATION",
                         "End the command after this long, with TERM and then KILL. Default: no limit.",
                         "--max-hold"))
+                .addOption(value(
+                        "DURATION",
+                        "How long to keep the lock for processes that the command leaves running, before they are ended. Default 30s.",
+                        "--linger"))
                 .addOption(value("LINE", "Run this line with the shell, in place of -- COMMAND.", "-c", "--command"))
                 .addOption(flag("Print errors only: no warnings, and nothing if the lock is held.", "-q", "--quiet"))
                 .addOption(value(
@@ -148,7 +152,8 @@ final class Commands {
         return onStore("list", positional("PREFIX", "Only names that start with this text."))
                 .addOption(json())
                 .addOption(value("N", "Maximum number of locks to print. Default 1000.", "--limit"))
-                .usageMessage(usage("Lists the held locks. The list is not a snapshot."));
+                .usageMessage(usage(
+                        "Lists the held locks, then reservations and finished events. The list is not a snapshot."));
     }
 
     private static CommandSpec breakLock() {

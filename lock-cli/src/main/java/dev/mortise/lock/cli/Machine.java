@@ -25,6 +25,7 @@ final class Machine {
 
     /** An immutable snapshot of a process's {@code stat} file. */
     static final class Stat {
+        final String name;
         final long session;
         final long born;
         final boolean alive;
@@ -32,6 +33,7 @@ final class Machine {
         private Stat(String line) {
             // The name, second in the line, may hold spaces and parentheses.
             String[] fields = line.substring(line.lastIndexOf(')') + 2).split(" ", -1);
+            name = line.substring(line.indexOf('(') + 1, line.lastIndexOf(')'));
             session = Long.parseLong(fields[3]);
             born = Long.parseLong(fields[19]);
             // A zombie with other threads is alive, because only its main thread has exited.
@@ -49,6 +51,16 @@ final class Machine {
             // The process never existed, or it exited during the read.
             return null;
         }
+    }
+
+    /** Returns the ids with the programs' names. It omits their arguments, which may hold secrets. */
+    static String describe(List<Long> pids) {
+        List<String> each = new ArrayList<>();
+        for (long pid : pids) {
+            Stat stat = stat(pid);
+            each.add(stat == null ? Long.toString(pid) : pid + " (" + stat.name + ")");
+        }
+        return String.join(", ", each);
     }
 
     /** Returns the live processes of the session whose leader has, or had, this pid and start time. */

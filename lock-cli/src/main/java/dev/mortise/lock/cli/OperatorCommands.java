@@ -1,20 +1,17 @@
 package dev.mortise.lock.cli;
 
 import com.google.gson.JsonObject;
-import dev.mortise.lock.DistributedLock;
+import dev.mortise.lock.Job;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Overview;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.Option;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ParseResult;
 
@@ -22,7 +19,7 @@ import picocli.CommandLine.ParseResult;
 final class OperatorCommands {
     static final Set<String> VERBS = Set.of("status", "list", "break", "mark");
 
-    private static final Option<Integer> LIMIT = Option.number("--limit", 1000, 1, 100_000, "");
+    private static final Option<Integer> LIMIT = Option.number("--limit", 1000, 1, Overview.MOST_READ, "");
 
     private final LockClient client;
     private final ParseResult parsed;
@@ -88,40 +85,30 @@ final class OperatorCommands {
 
     private int status(String name) {
         Holder holder = holder(name);
+        Related related = holder == null ? related(name) : null;
         if (parsed.hasMatchedOption("--json")) {
-            Json.print(Holders.json(name, holder));
+            Json.print(related == null ? Holders.json(name, holder) : related.json(name));
         } else {
-            System.out.println(Holders.describe(name, holder));
-        }
-        if (holder == null) {
-            mentionRelatedLocks(name);
+            System.out.println(related == null ? Holders.describe(name, holder) : related.describe(name));
         }
         return 0;
     }
 
-    /** Permits, shared locks and events use names of their own. A listing can be slow or forbidden, so it is optional. */
-    private void mentionRelatedLocks(String name) {
-        CompletableFuture.supplyAsync(() -> client.holders(name + "#", 1).keySet())
-                .completeOnTimeout(Set.of(), 3, TimeUnit.SECONDS)
-                .exceptionally(failure -> Set.of())
-                .join()
-                .forEach(related ->
-                        Text.notice("the related lock " + Text.quoted(related) + " is not free; see mortise list"));
+    private @Nullable Related related(String name) {
+        return Related.find(name, this::holder);
     }
 
     private int list(String prefix, int limit) {
-        Map<String, Holder> found = retries.read(() -> client.holders(prefix, limit + 1));
-        Stream<Map.Entry<String, Holder>> shown = found.entrySet().stream().limit(limit);
+        Overview found = retries.read(() -> Overview.of(most -> client.holders(prefix, most), limit));
         if (parsed.hasMatchedOption("--json")) {
-            Json.print(shown.map(lock -> Holders.json(lock.getKey(), lock.getValue())));
-        } else if (!found.isEmpty()) {
-            int width = found.values().stream()
-                    .limit(limit)
-                    .mapToInt(holder -> holder.owner().length())
+            Json.print(found.locks().stream().map(lock -> Holders.json(lock.getKey(), lock.getValue())));
+        } else if (!found.locks().isEmpty()) {
+            int width = found.locks().stream()
+                    .mapToInt(lock -> lock.getValue().owner().length())
                     .reduce("OWNER".length(), Math::max);
             String row = "%19s  %10s  %-" + width + "s  %-8s  %s";
             System.out.println(row.formatted("TOKEN", "REMAINING", "OWNER", "STATE", "NAME"));
-            shown.forEachOrdered(lock -> {
+            found.locks().forEach(lock -> {
                 Holder holder = lock.getValue();
                 System.out.println(row.formatted(
                         holder.token(),
@@ -131,8 +118,10 @@ final class OperatorCommands {
                         Names.word(lock.getKey())));
             });
         }
-        if (found.size() > limit) {
-            Text.complain("more than " + limit + " locks are held; give a prefix, or raise --limit");
+        if (found.mayOmitHeld()) {
+            Text.complain("there are too many entries to read them all, so held locks may be missing; give a prefix");
+        } else if (found.truncated()) {
+            Text.complain("more than " + limit + " locks are held or remembered; give a prefix, or raise --limit");
         }
         return 0;
     }
@@ -159,10 +148,11 @@ final class OperatorCommands {
                     Failure.CONFLICT,
                     Text.quoted(name) + " is held by another owner, " + holder.owner() + "; nothing was changed");
         }
-        System.out.println(Holders.describe(name, holder) + (holder == null ? "" : "; nothing was changed"));
-        if (holder == null) {
-            mentionRelatedLocks(name);
-        }
+        Related related = holder == null ? related(name) : null;
+        System.out.println(
+                related != null
+                        ? related.describe(name) + "; nothing was changed, so break that name instead"
+                        : Holders.describe(name, holder) + (holder == null ? "" : "; nothing was changed"));
         return 0;
     }
 
@@ -184,11 +174,11 @@ final class OperatorCommands {
     }
 
     private int mark(String name) {
-        DistributedLock lock = client.lock(name);
-        Optional<Instant> mark = retries.read(lock::mark);
+        Job job = client.job(name);
+        Optional<Instant> mark = retries.read(job::mark);
         boolean reset = mark.isPresent() && parsed.hasMatchedOption("--reset");
         if (reset) {
-            lock.resetMark();
+            job.resetMark();
         }
         if (parsed.hasMatchedOption("--json")) {
             JsonObject json = new JsonObject();

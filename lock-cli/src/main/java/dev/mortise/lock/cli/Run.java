@@ -6,6 +6,8 @@ import dev.mortise.lock.LockEvent;
 import dev.mortise.lock.LockListener;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Loss;
+import dev.mortise.lock.internal.Backoff;
+import dev.mortise.lock.internal.Nanos;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.HashMap;
@@ -28,15 +30,20 @@ import sun.misc.SignalHandler;
 final class Run implements LockListener, SignalHandler, Runnable {
     static final Duration SHORTEST_LEASE = Duration.ofSeconds(2);
     private static final String[] FORWARDED = {"INT", "TERM", "HUP"};
+    private static final Duration DEFAULT_LINGER = Duration.ofSeconds(30);
+
+    /** How long the command may run, and how long its children may outlast it if the user has said so. */
+    record Limits(Duration maxHold, @Nullable Duration linger) {}
 
     private final Store store;
     private final Target target;
     private final Arguments arguments;
     private final int command;
     private final Duration lease;
-    private final Duration maxHold;
+    private final Limits limits;
     private final Admission admission;
     private final boolean foreground;
+    private final boolean namesKind;
     private final Contention contention;
     private final LossCause lossCause;
 
@@ -50,6 +57,7 @@ final class Run implements LockListener, SignalHandler, Runnable {
     private volatile boolean lost;
     private volatile boolean noGrace;
     private volatile boolean guardianDied;
+    private volatile boolean forwarded;
 
     // Used by the main thread only.
     private boolean lossReported;
@@ -66,17 +74,19 @@ final class Run implements LockListener, SignalHandler, Runnable {
             Arguments arguments,
             int command,
             Duration lease,
-            Duration maxHold,
+            Limits limits,
             Admission admission,
-            boolean foreground) {
+            boolean foreground,
+            boolean namesKind) {
         this.store = store;
         this.target = target;
         this.arguments = arguments;
         this.command = command;
         this.lease = lease;
-        this.maxHold = maxHold;
+        this.limits = limits;
         this.admission = admission;
         this.foreground = foreground;
+        this.namesKind = namesKind;
         contention = new Contention(target, DefaultStore.suffix(store));
         lossCause = new LossCause(target);
     }
@@ -90,10 +100,10 @@ final class Run implements LockListener, SignalHandler, Runnable {
                     "mortise run works on Linux only: its guardian needs /proc: " + e.getMessage(),
                     e);
         }
-        for (String forwarded : FORWARDED) {
+        for (String name : FORWARDED) {
             try {
                 // The JVM keeps ignoring a signal that was ignored at startup, as under nohup.
-                Signal.handle(new Signal(forwarded), this);
+                Signal.handle(new Signal(name), this);
             } catch (IllegalArgumentException e) {
                 // With -Xrs the JVM handles no signals. A signal then kills it, and the guardian stops the command.
             }
@@ -139,6 +149,8 @@ final class Run implements LockListener, SignalHandler, Runnable {
             contention.endWait();
             LockClient client = Objects.requireNonNull(this.client);
             held = lease;
+            KindCheck kinds = new KindCheck(namesKind);
+            kinds.start(client, target);
             try {
                 lease.onLoss(loss -> onLoss(client, lease, loss));
                 return underLock(guardian, client, lease);
@@ -147,6 +159,7 @@ final class Run implements LockListener, SignalHandler, Runnable {
                 if (release) {
                     release(client, lease);
                 }
+                kinds.end();
             }
         });
     }
@@ -185,7 +198,8 @@ final class Run implements LockListener, SignalHandler, Runnable {
         }
     }
 
-    private int underLock(Guardian guardian, LockClient client, Lease lease) throws Failure, InterruptedException {
+    private Admission.Exit underLock(Guardian guardian, LockClient client, Lease lease)
+            throws Failure, InterruptedException {
         String name = lease.name();
         String uri = store.forCommand();
         boolean coded = arguments.isBeyondAscii(command) || !Arguments.isAscii(name) || !Arguments.isAscii(uri);
@@ -213,8 +227,13 @@ final class Run implements LockListener, SignalHandler, Runnable {
         }
         boolean overdue;
         boolean endedByUs;
+        boolean complete = true;
+        long start = System.nanoTime();
         try {
             overdue = !awaitEnd(running);
+            if (!overdue && !foreground) {
+                complete = awaitChildren(guardian, running, limits.maxHold().minusNanos(System.nanoTime() - start));
+            }
             endedByUs = guardianDied;
         } finally {
             endProcesses(guardian, running);
@@ -224,18 +243,49 @@ final class Run implements LockListener, SignalHandler, Runnable {
         if (lost || guardian.hasEnded()) {
             Text.complain(lossCause.explain(client, lease));
             lossReported = true;
-            return Failure.LOST;
+            return new Admission.Exit(Failure.LOST, false);
         }
         if (overdue) {
-            Text.complain("the command held " + Text.quoted(name) + " for " + Holders.seconds(maxHold)
+            Text.complain("the command held " + Text.quoted(name) + " for " + Holders.seconds(limits.maxHold())
                     + " s, the limit of --max-hold, and was ended; find out why it hung, or raise the limit");
-            return Failure.HELD_TOO_LONG;
+            return new Admission.Exit(Failure.HELD_TOO_LONG, false);
         }
         if (endedByUs) {
             Text.complain("the guardian of the command was killed, and the command was ended");
-            return Failure.INTERNAL;
+            return new Admission.Exit(Failure.INTERNAL, false);
         }
-        return running.await();
+        return new Admission.Exit(running.await(), complete && !forwarded);
+    }
+
+    /**
+     * Lets the children of a command that has exited by itself finish, such as the compressor of its output. Returns
+     * false if some are left to be ended, unless that is what the user's {@code --linger} asks for.
+     */
+    private boolean awaitChildren(Guardian guardian, Command running, Duration holdLeft) throws InterruptedException {
+        if (forwarded) {
+            return false;
+        }
+        Duration linger = Objects.requireNonNullElse(limits.linger(), DEFAULT_LINGER);
+        boolean cutByHold = holdLeft.compareTo(linger) < 0;
+        long end = System.nanoTime() + Nanos.of(cutByHold ? holdLeft : linger);
+        Backoff pauses = new Backoff(TimeUnit.MILLISECONDS.toNanos(10), TimeUnit.MILLISECONDS.toNanos(250));
+        while (!lost && !guardianDied && !guardian.hasEnded()) {
+            String left = guardian.sweep("0");
+            if (left == null ? running.left().isEmpty() : left.isEmpty()) {
+                return true;
+            }
+            if (forwarded || Nanos.reached(System.nanoTime(), end)) {
+                Text.complain("ending the processes that the command left running, whose work may be incomplete: "
+                        + Machine.describe(running.left())
+                        + (forwarded
+                                ? ""
+                                : "; wait for them in the command, or raise "
+                                        + (cutByHold ? "--max-hold" : "--linger")));
+                return limits.linger() != null && !cutByHold;
+            }
+            TimeUnit.NANOSECONDS.sleep(pauses.next());
+        }
+        return false;
     }
 
     /** Waits until the command exits or its lock is broken. Returns false if the longest hold ends first. */
@@ -252,7 +302,7 @@ final class Run implements LockListener, SignalHandler, Runnable {
                 "mortise-command");
         waiter.setDaemon(true);
         waiter.start();
-        return over.await(TimeUnit.NANOSECONDS.convert(maxHold), TimeUnit.NANOSECONDS);
+        return over.await(TimeUnit.NANOSECONDS.convert(limits.maxHold()), TimeUnit.NANOSECONDS);
     }
 
     /**
@@ -360,6 +410,7 @@ final class Run implements LockListener, SignalHandler, Runnable {
     public synchronized void handle(Signal caught) {
         Guardian guardian = this.guardian;
         if (started && guardian != null) {
+            forwarded = true;
             // In the foreground, the terminal has already sent INT to the command.
             if (!foreground || !caught.getName().equals("INT")) {
                 guardian.signal(caught.getName());

@@ -16,6 +16,7 @@ final class RunOptions {
     private static final Option<Duration> ONCE_PER = Option.duration("--once-per", "", "");
     private static final Option<Duration> LEASE = Option.duration("--lease", "30s", "");
     private static final Option<Duration> MAX_HOLD = Option.duration("--max-hold", "", "");
+    private static final Option<Duration> LINGER = Option.duration("--linger", "", "");
     private static final Option<Integer> PERMITS = Option.number("--permits", 1, 1, Target.MOST_PERMITS, "");
 
     private RunOptions() {}
@@ -44,9 +45,12 @@ final class RunOptions {
             Text.beQuiet();
         }
         Target target = target(parsed, name);
-        Duration maxHold = maxHold(parsed);
+        Run.Limits limits = new Run.Limits(maxHold(parsed), duration(parsed, LINGER));
         Admission admission = admission(parsed);
         boolean foreground = parsed.hasMatchedOption("--foreground");
+        if (foreground && limits.linger() != null) {
+            throw new Failure(Failure.USAGE, "--foreground does not track the command's children; remove --linger");
+        }
         Store store =
                 Store.of(parsed.matchedOptionValue("--store", null), parsed).withEnvironmentLogin();
         return new Run(
@@ -55,9 +59,10 @@ final class RunOptions {
                 line == null ? arguments : Arguments.forShell(line),
                 line == null ? command : 0,
                 lease(parsed, store),
-                maxHold,
+                limits,
                 admission,
-                foreground);
+                foreground,
+                target.kind() != Target.Kind.EXCLUSIVE || parsed.hasMatchedOption("--exclusive"));
     }
 
     private static Target target(ParseResult parsed, String name) throws Failure {

@@ -9,6 +9,7 @@ import dev.mortise.lock.Outcome;
 import dev.mortise.lock.internal.Retries;
 import java.time.Duration;
 import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -44,8 +45,14 @@ record ScheduledRun(
             }
             Duration left = patience.minusNanos(System.nanoTime() - start);
             Outcome outcome = call(client.job(target.name()), left.isNegative() ? Duration.ZERO : left, lease -> {
-                code[0] = work.run(lease, !untilDone);
-                if (code[0] != 0) {
+                Exit exit = work.run(lease, !untilDone);
+                code[0] = exit.code();
+                if (exit.code() == 0 && untilDone && !exit.complete()) {
+                    Text.complain(Text.quoted(target.name())
+                            + " is not marked as done, because a signal may have cut its work short");
+                    throw new CommandFailed();
+                }
+                if (exit.code() != 0) {
                     throw new CommandFailed();
                 }
             });
@@ -85,7 +92,7 @@ record ScheduledRun(
         if (outcome == Outcome.ALREADY_DONE) {
             Text.notice(start
                     + (slot == null
-                            ? "the interval of its last run has not passed"
+                            ? "the interval of its last run has not passed" + due(client.job(name))
                             : "slot " + slot + " or a later one " + (untilDone ? "is done" : "has already started"))
                     + contention.where());
             return done == null ? conflict : done;
@@ -94,5 +101,18 @@ record ScheduledRun(
             Text.complain(start + "it is due, but " + contention.refusal(client));
         }
         return conflict;
+    }
+
+    private static String due(Job job) {
+        try {
+            return Text.isQuiet()
+                    ? ""
+                    : job.mark()
+                            .map(mark ->
+                                    "; it is due at " + mark.plusMillis(999).truncatedTo(ChronoUnit.SECONDS))
+                            .orElse("");
+        } catch (LockStoreException e) {
+            return "";
+        }
     }
 }

@@ -134,7 +134,7 @@ class OperatorCommandsTest extends CommandTest {
 
             assertThat(json("list", "--json", "-s", store()).getAsJsonArray())
                     .map(lock -> lock.getAsJsonObject().get("state").getAsString())
-                    .containsExactly("broken", "done", "held", "reserved");
+                    .containsExactly("broken", "held", "reserved", "done");
             String table = ends(0, "list", "-s", store()).out();
             for (String name : List.of("broken", "done#once", held.name(), "reserved")) {
                 String state = name.replace("#once", "");
@@ -171,7 +171,7 @@ class OperatorCommandsTest extends CommandTest {
         try (LockClient client = LockClient.connect(store());
                 Lease permit = client.permits("p", 1).acquire()) {
             for (String verb : List.of("status", "break")) {
-                assertThat(ends(0, verb, "p", "-s", store()).err()).contains("'p#permit-0' is not free");
+                assertThat(ends(0, verb, "p", "-s", store()).out()).startsWith("'p' is held as a permit: 'p#permit-0'");
             }
             assertThat(permit.release()).isTrue();
             assertThat(ends(0, "status", "p", "-s", store()).err()).isEmpty();

@@ -60,7 +60,7 @@ class RunModesTest extends CommandTest {
         assertThat(hung.err()).hasLineCount(1).contains("--max-hold");
         try (LockClient client = client()) {
             assertThat(client.holders("", 10)).isEmpty();
-            assertThat(client.lock("x").mark()).isEmpty();
+            assertThat(client.job("x").mark()).isEmpty();
         }
     }
 
@@ -167,5 +167,25 @@ class RunModesTest extends CommandTest {
         Mortise run = run(options, "true");
         assertThat(run.exit()).isEqualTo(64);
         assertThat(run.err()).contains(remedy);
+    }
+
+    @Test
+    void aReaderIsShownAndAnExclusiveRunBesideItIsWarned() throws Exception {
+        Mortise unused = working("--shared");
+        assertThat(ends(0, "status", "x").out()).startsWith("'x' is held by a reader: 'x#shared#permit-");
+        assertThat(ends(0, "status", "x#shared", "--json").out())
+                .contains("\"held\":true", "\"lock\":\"x#shared#permit-");
+        Mortise exclusive = working("--exclusive");
+        await().atMost(Mortise.LONG).until(() -> exclusive.err().contains("use --write"));
+        Mortise reader = working("--shared");
+        await().atMost(Mortise.LONG).until(() -> reader.err().contains("do not exclude each other"));
+    }
+
+    @Test
+    void aCapitalMIsAMinuteWithAWarning() throws Exception {
+        assertThat(ends(0, "run", "x", "--once-per", "1M", "--wait", "1m", "--", "true")
+                        .err())
+                .hasLineCount(1)
+                .contains("1M is read as minutes");
     }
 }

@@ -234,6 +234,8 @@ class RunTest {
                 "x",
                 "--lease",
                 "3s",
+                "--linger",
+                "0",
                 "--",
                 "sh",
                 "-c",

@@ -31,7 +31,8 @@ class ScheduledRunTest extends CommandTest {
                 List.of(Mortise.start(processes, folder, job), Mortise.start(processes, folder, job));
         assertThat(List.of(simultaneous.get(0).exit(), simultaneous.get(1).exit()))
                 .containsExactlyInAnyOrder(0, 1);
-        assertThat(ends(1, job).err()).contains("'job' is skipped");
+        assertThat(ends(1, job).err())
+                .containsPattern("'job' is skipped" + (option.equals("--slot") ? "" : ".*it is due at 2\\S+Z"));
         assertThat(Files.readAllLines(runs)).hasSize(1);
     }
 
@@ -72,7 +73,8 @@ class ScheduledRunTest extends CommandTest {
             return LockClient.builder(new InMemoryBackend()).build();
         };
         Target target = new Target("job", Target.Kind.EXCLUSIVE, 1);
-        assertThat(job.run(connect, target, new Contention(target, ""), (lease, release) -> 7))
+        assertThat(job.run(
+                        connect, target, new Contention(target, ""), (lease, release) -> new Admission.Exit(7, true)))
                 .isEqualTo(7);
     }
 

@@ -2,6 +2,7 @@ package dev.mortise.lock.spring;
 
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Overview;
 import dev.mortise.lock.spi.Holder;
 import java.util.LinkedHashMap;
 import java.util.Locale;
@@ -56,14 +57,14 @@ final class LocksEndpoint {
         Map<String, Object> result = new LinkedHashMap<>();
         result.put("store", client.toString());
         try {
-            Map<String, Holder> holders = client.holders(prefix, LIMIT + 1);
+            Overview overview = Overview.of(most -> client.holders(prefix, most), LIMIT);
             result.put(
                     "locks",
-                    holders.entrySet().stream()
-                            .limit(LIMIT)
-                            .map(LocksEndpoint::describe)
-                            .toList());
-            result.put("truncated", holders.size() > LIMIT);
+                    overview.locks().stream().map(LocksEndpoint::describe).toList());
+            result.put("truncated", overview.truncated());
+            if (overview.mayOmitHeld()) {
+                result.put("warning", "held locks may be missing among so many entries; give a prefix");
+            }
         } catch (LockStoreException | IllegalStateException | IllegalArgumentException e) {
             result.put("error", String.valueOf(e.getMessage()));
         }

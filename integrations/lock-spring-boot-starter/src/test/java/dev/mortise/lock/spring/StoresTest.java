@@ -5,11 +5,13 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Outcome;
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stakes;
 import dev.mortise.lock.micrometer.LockMetrics;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import org.h2.tools.Server;
@@ -241,6 +243,12 @@ class StoresTest extends Fixture {
                             .contains("label=web-1, name=seat/1", "state=held")
                             .doesNotContain("order", "~");
                     assertThat(context).doesNotHaveBean(HealthIndicator.class);
+                    for (int i = 0; i < 150; i++) {
+                        assertThat(other.once("event" + i, Duration.ofHours(1)).run(lease -> {}))
+                                .isEqualTo(Outcome.RAN);
+                    }
+                    assertThat(context.getBean(LocksEndpoint.class).all().toString())
+                            .containsSubsequence("name=order", "name=seat/1", "state=done", "truncated=true");
                 }));
     }
 }

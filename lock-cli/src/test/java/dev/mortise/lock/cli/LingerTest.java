@@ -1,0 +1,69 @@
+package dev.mortise.lock.cli;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import dev.mortise.lock.RealTime;
+import java.nio.file.Files;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Processes that outlast their command, and runs that a signal may have cut short. */
+@RealTime
+class LingerTest extends CommandTest {
+    private static final String JOB = "run job -q --slot 2026-03-01 --until-done --wait 1 ";
+
+    private Mortise start(String options, String line) throws Exception {
+        ProcessBuilder builder =
+                Mortise.builder(processes, folder, options.strip().split(" ", -1));
+        builder.command().addAll(List.of("--", "bash", "-c", line));
+        return Mortise.start(folder, builder.directory(folder.toFile()));
+    }
+
+    private boolean isMarked() throws Exception {
+        return ends(0, "mark", "job").out().contains("is marked");
+    }
+
+    @Test
+    void theLockIsKeptWhileAChildFinishesTheOutput() throws Exception {
+        Mortise run = start(
+                JOB,
+                "echo data > >(while kill -0 $$ 2>/dev/null; do sleep 0.05; done; echo alone >&2;"
+                        + " until [ -e go ]; do sleep 0.05; done; cat >archive)");
+        await().atMost(Mortise.LONG).until(() -> run.err().contains("alone"));
+        ends(1, "run", "job", "-n", "--", "true");
+        Files.createFile(folder.resolve("go"));
+        assertThat(run.exit()).isZero();
+        assertThat(run.err()).isEqualTo("alone\n");
+        assertThat(folder.resolve("archive")).hasContent("data");
+        assertThat(isMarked()).isTrue();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"--linger 0.2, true", "--max-hold 2, false"})
+    void aChildThatStaysIsNamedAndEnded(String limit, boolean marked) throws Exception {
+        Mortise run = start(JOB + limit, "sleep 600 & echo $!");
+        assertThat(run.exit()).isZero();
+        assertThat(run.err()).contains(run.out().strip() + " (sleep)", "raise " + limit.split(" ", -1)[0]);
+        processes.awaitNone(Mortise.LONG);
+        assertThat(isMarked()).isEqualTo(marked);
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "trap 'exit 0' TERM; echo in; while :; do sleep 0.05; done",
+                "(trap '' TERM; while kill -0 $$ 2>/dev/null; do sleep 0.05; done; echo in; exec sleep 600) &"
+            })
+    void aJobThatGotTermIsNotMarked(String line) throws Exception {
+        Mortise run = start(JOB + "--linger 1h --lease 5s", line);
+        run.awaitOut("in");
+        Processes.signal("TERM", run.pid());
+        assertThat(run.exit()).isZero();
+        assertThat(run.err()).contains("is not marked as done");
+        assertThat(isMarked()).isFalse();
+    }
+}
