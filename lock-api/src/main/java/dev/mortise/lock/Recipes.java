@@ -17,6 +17,7 @@ import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.Collection;
+import java.util.concurrent.Semaphore;
 
 /** The per-client parts that are built on top of the engine, and the factories of the types that use them. */
 final class Recipes {
@@ -29,6 +30,9 @@ final class Recipes {
     private final ThreadHolds threadHolds = new ThreadHolds();
     private final GateQueues gateQueues = new GateQueues();
     private final ReadPermits readPermits;
+
+    /** See {@link PermitLocks#visitAll}. */
+    private final Semaphore writerBursts = new Semaphore(2);
 
     Recipes(Engine engine, LockBackend backend) {
         this.engine = engine;
@@ -89,6 +93,7 @@ final class Recipes {
                 threadHolds,
                 readPermits,
                 new PermitLocks(engine, inspection, gate, PermitLocks.MOST, options.unreported()),
-                new Gate(engine, inspection, gateQueues, gate, gate, options.unreported()));
+                new Gate(engine, inspection, gateQueues, gate, gate, options.unreported()),
+                writerBursts);
     }
 }

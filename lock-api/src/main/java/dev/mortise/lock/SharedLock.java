@@ -13,6 +13,7 @@ import dev.mortise.lock.internal.recipe.ThreadHolds;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.locks.ReadWriteLock;
 
 /**
@@ -45,19 +46,21 @@ public final class SharedLock implements ReadWriteLock {
     private final ReadPermits readers;
     private final PermitLocks permits;
     private final Gate gate;
+    private final Semaphore bursts;
 
-    SharedLock(ThreadHolds holds, ReadPermits readers, PermitLocks permits, Gate gate) {
+    SharedLock(ThreadHolds holds, ReadPermits readers, PermitLocks permits, Gate gate, Semaphore bursts) {
         this.engine = permits.engine();
         this.holds = holds;
         this.readers = readers;
         this.permits = permits;
         this.gate = gate;
+        this.bursts = bursts;
     }
 
     /** Returns this lock with another lease length. Readers in one client share the lease of the first. */
     public SharedLock withLease(Duration lease) {
         PermitLocks changed = permits.withLease(lease);
-        return new SharedLock(holds, readers, changed, gate.with(changed.options()));
+        return new SharedLock(holds, readers, changed, gate.with(changed.options()), bursts);
     }
 
     /** As {@link DistributedLock#run}, beside other readers. */
@@ -182,7 +185,7 @@ public final class SharedLock implements ReadWriteLock {
         if (!patience.isOver()) {
             passage.announce(patience);
         }
-        if (!permits.visitAll(patience)) {
+        if (!permits.visitAll(patience, bursts)) {
             return Optional.empty();
         }
         passage.announce(patience);

@@ -9,8 +9,15 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.IntStream;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -165,6 +172,33 @@ class SharedLockTest {
         try (LockClient real = LockClient.builder(slow).build()) {
             assertThat(real.shared("catalog").tryWrite(Duration.ZERO, lease -> {}))
                     .isTrue();
+        }
+    }
+
+    @Test
+    void manyWritersNeedFewThreads() throws Exception {
+        int writers = 6;
+        Set<Thread> callers = ConcurrentHashMap.newKeySet();
+        LockBackend slow = ChangedBackend.of(new InMemoryBackend(), "acquire", attempt -> {
+            if (((Attempt) attempt).grant().orElseThrow().name().endsWith("#permit-0")) {
+                callers.add(Thread.currentThread());
+                Awaitility.await().until(() -> callers.size() >= writers);
+            }
+            return attempt;
+        });
+        ExecutorService threads = Executors.newFixedThreadPool(writers, task -> new Thread(task, "writer"));
+        try (LockClient real = LockClient.builder(slow).build()) {
+            List<Callable<Boolean>> writes = IntStream.range(0, writers)
+                    .<Callable<Boolean>>mapToObj(i -> () -> real.shared("s" + i).tryWrite(Duration.ZERO, lease -> {}))
+                    .toList();
+            for (Future<Boolean> write : threads.invokeAll(writes)) {
+                assertThat(write.get()).isTrue();
+            }
+            assertThat(callers)
+                    .filteredOn(thread -> thread.getName().equals("writer"))
+                    .hasSize(writers - 2);
+        } finally {
+            threads.shutdownNow();
         }
     }
 }

@@ -14,6 +14,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Semaphore;
 import java.util.stream.IntStream;
 
 /** The locks {@code NAME#permit-0} to {@code NAME#permit-(count-1)}. */
@@ -112,13 +113,37 @@ public record PermitLocks(Engine engine, Inspection inspection, String name, int
     /**
      * Acquires and releases every permit, and returns false if one stayed held. Reading their holders would miss a claim
      * in quarantine. It tries all at once, and then waits for each that it did not get.
+     *
+     * @param bursts limits the client's callers that try all at once, which takes a thread for each permit. The others
+     *     try them in turn
      */
-    public boolean visitAll(Patience patience) throws InterruptedException {
+    public boolean visitAll(Patience patience, Semaphore bursts) throws InterruptedException {
+        List<String> left = names();
+        if (bursts.tryAcquire()) {
+            try {
+                left = visitAtOnce(left, patience);
+            } finally {
+                bursts.release();
+            }
+        }
+        for (String each : left) {
+            Optional<Lease> permit = engine.acquire(each, options, true, patience.left());
+            if (permit.isEmpty()) {
+                return false;
+            }
+            permit.get().close();
+        }
+        return true;
+    }
+
+    /** Returns the permits that it did not get. */
+    private List<String> visitAtOnce(List<String> names, Patience patience) throws InterruptedException {
         List<CompletableFuture<Boolean>> visits =
-                names().stream().map(this::visit).toList();
+                names.stream().map(this::visit).toList();
         // The engine bounds each request.
         engine.context().await(CompletableFuture.allOf(visits.toArray(CompletableFuture<?>[]::new)), Nanos.FOREVER);
-        for (int i = 0; i < count; i++) {
+        List<String> missed = new ArrayList<>();
+        for (int i = 0; i < names.size(); i++) {
             try {
                 if (EngineContext.result(visits.get(i))) {
                     continue;
@@ -128,13 +153,9 @@ public record PermitLocks(Engine engine, Inspection inspection, String name, int
                     throw e;
                 }
             }
-            Optional<Lease> permit = engine.acquire(permit(name, i), options, true, patience.left());
-            if (permit.isEmpty()) {
-                return false;
-            }
-            permit.get().close();
+            missed.add(names.get(i));
         }
-        return true;
+        return missed;
     }
 
     private CompletableFuture<Boolean> visit(String permit) {
