@@ -57,7 +57,10 @@ final class Run implements LockListener, SignalHandler, Runnable {
     private volatile boolean lost;
     private volatile boolean noGrace;
     private volatile boolean guardianDied;
-    private volatile boolean forwarded;
+    private volatile boolean stopRequested;
+
+    /** Whether the command has exited. A signal then ends the wait for its children, which are named first. */
+    private volatile boolean lingering;
 
     // Used by the main thread only.
     private boolean lossReported;
@@ -254,7 +257,7 @@ final class Run implements LockListener, SignalHandler, Runnable {
             Text.complain("the guardian of the command was killed, and the command was ended");
             return new Admission.Exit(Failure.INTERNAL, false);
         }
-        return new Admission.Exit(running.await(), complete && !forwarded);
+        return new Admission.Exit(running.await(), complete && !stopRequested);
     }
 
     /**
@@ -262,7 +265,8 @@ final class Run implements LockListener, SignalHandler, Runnable {
      * false if some are left to be ended, unless that is what the user's {@code --linger} asks for.
      */
     private boolean awaitChildren(Guardian guardian, Command running, Duration holdLeft) throws InterruptedException {
-        if (forwarded) {
+        lingering = true;
+        if (stopRequested) {
             return false;
         }
         Duration linger = Objects.requireNonNullElse(limits.linger(), DEFAULT_LINGER);
@@ -274,10 +278,14 @@ final class Run implements LockListener, SignalHandler, Runnable {
             if (left == null ? running.left().isEmpty() : left.isEmpty()) {
                 return true;
             }
-            if (forwarded || Nanos.reached(System.nanoTime(), end)) {
+            if (stopRequested || Nanos.reached(System.nanoTime(), end)) {
+                List<Long> staying = running.left();
+                if (staying.isEmpty()) {
+                    return true;
+                }
                 Text.complain("ending the processes that the command left running, whose work may be incomplete: "
-                        + Machine.describe(running.left())
-                        + (forwarded
+                        + Machine.describe(staying)
+                        + (stopRequested
                                 ? ""
                                 : "; wait for them in the command, or raise "
                                         + (cutByHold ? "--max-hold" : "--linger")));
@@ -410,9 +418,9 @@ final class Run implements LockListener, SignalHandler, Runnable {
     public synchronized void handle(Signal caught) {
         Guardian guardian = this.guardian;
         if (started && guardian != null) {
-            forwarded = true;
+            stopRequested = true;
             // In the foreground, the terminal has already sent INT to the command.
-            if (!foreground || !caught.getName().equals("INT")) {
+            if (!lingering && (!foreground || !caught.getName().equals("INT"))) {
                 guardian.signal(caught.getName());
             }
         } else if (signal == 0) {

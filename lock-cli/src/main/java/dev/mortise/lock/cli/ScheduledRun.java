@@ -49,7 +49,7 @@ record ScheduledRun(
                 code[0] = exit.code();
                 if (exit.code() == 0 && untilDone && !exit.complete()) {
                     Text.complain(Text.quoted(target.name())
-                            + " is not marked as done, because a signal may have cut its work short");
+                            + " is not marked as done, because its work may have been cut short");
                     throw new CommandFailed();
                 }
                 if (exit.code() != 0) {

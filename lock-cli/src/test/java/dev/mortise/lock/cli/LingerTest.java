@@ -9,7 +9,6 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
-import org.junit.jupiter.params.provider.ValueSource;
 
 /** Processes that outlast their command, and runs that a signal may have cut short. */
 @RealTime
@@ -52,18 +51,26 @@ class LingerTest extends CommandTest {
         assertThat(isMarked()).isEqualTo(marked);
     }
 
-    @ParameterizedTest
-    @ValueSource(
-            strings = {
-                "trap 'exit 0' TERM; echo in; while :; do sleep 0.05; done",
-                "(trap '' TERM; while kill -0 $$ 2>/dev/null; do sleep 0.05; done; echo in; exec sleep 600) &"
-            })
-    void aJobThatGotTermIsNotMarked(String line) throws Exception {
-        Mortise run = start(JOB + "--linger 1h --lease 5s", line);
+    @Test
+    void aJobThatExitsWithZeroAfterTermIsNotMarked() throws Exception {
+        Mortise run = start(JOB, "trap 'exit 0' TERM; echo in; while :; do sleep 0.05; done");
         run.awaitOut("in");
         Processes.signal("TERM", run.pid());
         assertThat(run.exit()).isZero();
         assertThat(run.err()).contains("is not marked as done");
+        assertThat(isMarked()).isFalse();
+    }
+
+    @Test
+    void aSignalEndsTheWaitAndNamesTheChildren() throws Exception {
+        // The child's delay puts the signal after mortise has seen the command's exit.
+        Mortise run = start(
+                JOB + "--linger 1h",
+                "(while kill -0 $$ 2>/dev/null; do sleep 0.05; done; sleep 3; echo in; exec sleep 600) &");
+        run.awaitOut("in");
+        Processes.signal("TERM", run.pid());
+        assertThat(run.exit()).isZero();
+        assertThat(run.err()).contains("(sleep)", "is not marked as done");
         assertThat(isMarked()).isFalse();
     }
 }
