@@ -264,6 +264,8 @@ public final class Job {
     private Admission keepIfDue(Lease lease, Marks.Step step, boolean mark) throws InterruptedException {
         boolean keep = false;
         try {
+            // A closing client must not use up a slot that another server can run.
+            engine.requireNotClosing();
             Supplier<Boolean> isDue =
                     mark && !step.onlyChecks() ? marks.setter(name, step) : () -> marks.isDue(name, step);
             if (!within(lease.remaining()).retrying(isDue::get)) {

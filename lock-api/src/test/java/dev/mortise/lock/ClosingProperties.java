@@ -79,10 +79,14 @@ class ClosingProperties extends VirtualTimeProperty {
             })));
             world.actors.advance(100);
             world.actors.spawn(client::close);
+            world.actors.spawn(() -> assertThatThrownBy(
+                            () -> client.job("job").atMostEvery(LONG, Duration.ZERO, lease -> outcomes.clear()))
+                    .hasMessageContaining("is closed"));
             world.run(() -> assertThatThrownBy(() -> client.once("new", LONG).run(lease -> outcomes.clear()))
                     .hasMessageContaining("is closed"));
             assertThat(outcomes).containsExactly(Outcome.RAN, Outcome.RAN);
             assertThat(world.store.holders("", 9)).containsOnlyKeys("outer#once", "inner#once");
+            assertThat(world.clients.get(1).job("job").mark()).isEmpty();
         }
     }
 

@@ -295,6 +295,11 @@ public final class Engine {
         }
     }
 
+    /** See {@link Shutdown#requireNotClosing}. */
+    public void requireNotClosing() {
+        shutdown.requireNotClosing();
+    }
+
     public void exitBody(Lease lease) {
         shutdown.exitBody(lease);
     }

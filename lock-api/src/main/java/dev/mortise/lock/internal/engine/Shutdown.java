@@ -45,10 +45,22 @@ final class Shutdown {
         context.lock();
         try {
             lease.ensureHeld();
-            if (closing && records && bodies.values().stream().noneMatch(body -> body.records() && isCaller(body))) {
-                throw context.closedException();
+            if (records) {
+                requireNotClosing();
             }
             bodies.put(lease, new Body(Thread.currentThread(), needed, records, new CompletableFuture<>()));
+        } finally {
+            context.unlock();
+        }
+    }
+
+    /** Throws while the client closes, unless this thread runs a body that the close waits for. */
+    void requireNotClosing() {
+        context.lock();
+        try {
+            if (closing && bodies.values().stream().noneMatch(body -> body.records() && isCaller(body))) {
+                throw context.closedException();
+            }
         } finally {
             context.unlock();
         }
