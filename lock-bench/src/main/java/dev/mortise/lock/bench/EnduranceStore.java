@@ -143,7 +143,10 @@ enum EnduranceStore {
     }
 
     private static Running mongo() {
-        MongoServer server = MongoServer.primary();
+        // By default the server keeps deleted documents for five minutes, and frees their pages every five minutes.
+        MongoServer server = MongoServer.primary(
+                "--setParameter=minSnapshotHistoryWindowInSeconds=30",
+                "--setParameter=wiredTigerCheckpointCleanupPeriodSeconds=30");
         MongoDatabase database = server.admin().getDatabase("mortise");
         database.getCollection("mortise_locks")
                 .createIndex(new Document("until", 1), new IndexOptions().expireAfter(30L, TimeUnit.SECONDS));

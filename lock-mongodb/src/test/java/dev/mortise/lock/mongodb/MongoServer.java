@@ -8,6 +8,7 @@ import dev.mortise.lock.tck.testing.ServerProcess;
 import java.nio.file.Files;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import org.bson.Document;
 
 /** One {@code mongod} on a free loopback port. */
@@ -25,8 +26,9 @@ public final class MongoServer implements AutoCloseable {
     }
 
     /** Starts a replica set with one member. */
-    public static MongoServer primary() {
-        MongoServer server = new MongoServer("--replSet", "rs");
+    public static MongoServer primary(String... arguments) {
+        MongoServer server = new MongoServer(Stream.concat(Stream.of("--replSet", "rs"), Stream.of(arguments))
+                .toArray(String[]::new));
         server.command(new Document("replSetInitiate", new Document()));
         server.process.await(server::isPrimary);
         return server;
