@@ -98,6 +98,9 @@ class AttackTest {
                 "x",
                 "--lease",
                 LEASE + "s",
+                // The command's child never ends by itself.
+                "--linger",
+                "300ms",
                 "--",
                 "sh",
                 "-c",
