@@ -27,7 +27,10 @@ import org.w3c.dom.NodeList;
 final class BenchTest {
 
     private static Bench.Plan plan(Tier tier, Set<Scenario> scenarios, Set<Peer> peers) {
-        Duration round = Duration.ofMillis(300);
+        return plan(tier, scenarios, peers, Duration.ofMillis(300));
+    }
+
+    private static Bench.Plan plan(Tier tier, Set<Scenario> scenarios, Set<Peer> peers, Duration round) {
         return new Bench.Plan(
                 EnumSet.of(tier),
                 scenarios,
@@ -318,9 +321,12 @@ final class BenchTest {
     @Test
     void zookeeper() throws Exception {
         for (Peer peer : List.of(Peer.BARE_NODE, Peer.MORTISE_ZOOKEEPER)) {
-            Results results = run(plan(Tier.ZOOKEEPER, EnumSet.of(Scenario.ALONE), EnumSet.of(peer)));
+            Results results =
+                    run(plan(Tier.ZOOKEEPER, EnumSet.of(Scenario.ALONE), EnumSet.of(peer), Duration.ofSeconds(3)));
             for (Sample round : results.row(Scenario.ALONE, peer).rounds) {
-                assertEach(round, "writes", 2);
+                // The client deletes the containers of the warm-up's names half a second later, during the round.
+                double most = Math.max(0.1, (Scenario.DISTINCT.size + 4) / round.get(Measure.COUNT));
+                assertThat(round.commands().get("writes")).as("%s", round).isBetween(1.9, 2 + most);
                 assertThat(round.get(Measure.REQUESTS)).as(peer.title).isGreaterThanOrEqualTo(2);
             }
         }
