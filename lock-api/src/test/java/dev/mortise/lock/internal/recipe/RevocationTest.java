@@ -1,11 +1,13 @@
 package dev.mortise.lock.internal.recipe;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.ChangedBackend;
 import dev.mortise.lock.Election;
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.Lease;
+import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.Outcome;
 import dev.mortise.lock.QuietLog;
@@ -18,6 +20,8 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** What an operator sees after breaking a lock, and for how long it stays closed. */
 @ExtendWith(QuietLog.class)
@@ -112,6 +116,33 @@ class RevocationTest {
                     .isPresent();
             assertThat(status().state()).isEqualTo(Holder.State.BROKEN);
         }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"adopt", "release"})
+    void anIdleReservationIsFreedAlthoughAResponseIsLost(String method) throws Exception {
+        Reservation seat = holder.lock("a").tryReserve(Duration.ofHours(1)).orElseThrow();
+        assertThat(client(ChangedBackend.losingResponses(store, method, 1)).revoke("a", status().owner()))
+                .contains(Duration.ZERO);
+        assertThat(operator.status("a")).isEmpty();
+        assertThat(seat.cancel()).isEqualTo(Reservation.Result.ENDED);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"acquire", "adopt", "renew"})
+    void aPayerKeepsItsNameForOneLeaseAlthoughAResponseIsLost(String method) throws Exception {
+        Reservation seat = holder.lock("a").tryReserve(Duration.ofHours(1)).orElseThrow();
+        assertThatThrownBy(() -> seat.complete(leases -> {
+                    long start = time.nanoTime();
+                    assertThat(client(ChangedBackend.losingResponses(store, method, 1))
+                                    .revoke("a", status().owner()))
+                            .isPresent();
+                    try (Lease next = operator.lock("a").acquire()) {
+                        assertThat(leases.isHeld()).isFalse();
+                    }
+                    assertThat(Duration.ofNanos(time.nanoTime() - start)).isBetween(TEN, TEN.plusSeconds(1));
+                }))
+                .isInstanceOf(LeaseLostException.class);
     }
 
     @Test
