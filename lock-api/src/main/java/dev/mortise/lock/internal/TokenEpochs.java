@@ -29,4 +29,26 @@ public final class TokenEpochs {
     public static long capacity(int epoch) {
         return epoch == 0 ? Long.MAX_VALUE : base(1) - 1;
     }
+
+    /** The message of a fence that refuses a token. */
+    public static String describeStale(String resource, long token, long newest) {
+        return "token " + token + " for " + resource + " is stale: the resource has seen token " + newest + "; "
+                + cause(token, newest);
+    }
+
+    private static String cause(long token, long newest) {
+        int epoch = epochOf(newest);
+        if (epochOf(token) < epoch) {
+            return "the locks have moved to another store, whose clients set token-epoch=" + epoch
+                    + ": this lease is from an earlier store, or its client lacks that option";
+        }
+        String remedy =
+                "stop the old clients, and set token-epoch=" + (epoch + 1) + " in the new ones (docs/operation.md)";
+        // One store's tokens do not grow a thousandfold while a holder is late.
+        return withoutEpoch(newest) / 1000 > withoutEpoch(token)
+                ? "the two are so far apart that the locks have probably moved to another store, or the store lost its data; if so, "
+                        + remedy
+                : "another owner has since acquired the lock. If new leases fail too, the locks have moved to"
+                        + " another store, or the store lost its data: " + remedy;
+    }
 }

@@ -7,25 +7,16 @@ final class FenceStatements {
             + " ON CONFLICT (resource) DO UPDATE SET token = excluded.token WHERE excluded.token >= token"
             + " RETURNING token";
 
-    /** Takes the resource. Returns its largest token. */
-    static final String SQLITE_NEWEST = "SELECT token FROM mortise_fence WHERE resource = ?1";
-
     /** Takes resource and token. Returns one row if the token is not older than the stored one. */
     static final String POSTGRES_RAISE = "INSERT INTO mortise_fence AS f (resource, token) VALUES (?, ?)"
             + " ON CONFLICT (resource) DO UPDATE SET token = excluded.token WHERE excluded.token >= f.token"
             + " RETURNING f.token";
 
-    /** Takes the resource. Returns its largest token. */
-    static final String POSTGRES_NEWEST = "SELECT token FROM mortise_fence WHERE resource = ?";
-
     /** Takes resource and token. Returns the larger of that token and the stored one. */
     static final String MARIADB_RAISE = "INSERT INTO mortise_fence (resource, token) VALUES (?, ?)"
             + " ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token)) RETURNING token";
 
-    /** Takes the resource. Returns its largest token, and locks its row. */
-    static final String MARIADB_NEWEST = "SELECT token FROM mortise_fence WHERE resource = ? FOR UPDATE";
-
-    /** Takes resource, token and token. Returns nothing, so {@link #MARIADB_NEWEST} must then read the row. */
+    /** Takes resource, token and token. Returns nothing, so {@link #NEWEST} must then read the row. */
     static final String MYSQL_RAISE = "INSERT INTO mortise_fence (resource, token) VALUES (?, ?)"
             + " ON DUPLICATE KEY UPDATE token = GREATEST(token, ?)";
 
@@ -36,7 +27,10 @@ final class FenceStatements {
             + " WHEN NOT MATCHED THEN INSERT (resource, token) VALUES (q.r, q.t))";
 
     /** Takes the resource. Returns its largest token, and locks its row. */
-    static final String H2_NEWEST = "SELECT token FROM mortise_fence WHERE resource = ? FOR UPDATE";
+    static final String NEWEST = "SELECT token FROM mortise_fence WHERE resource = ? FOR UPDATE";
+
+    /** Takes the resource. Returns the token that a plain read sees. */
+    static final String IN_SNAPSHOT = "SELECT token FROM mortise_fence WHERE resource = ?";
 
     private FenceStatements() {}
 }

@@ -1,54 +1,91 @@
 package dev.mortise.lock.jdbc;
 
-import dev.mortise.lock.jdbc.internal.h2.H2Errors;
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.jdbc.FenceRows.Access;
 import dev.mortise.lock.jdbc.internal.sql.Ddl;
-import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
-import dev.mortise.lock.jdbc.internal.sqlite.SqliteDialect;
-import dev.mortise.lock.jdbc.internal.sqlite.SqliteErrors;
-import dev.mortise.lock.spi.Claim;
-import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
-import java.sql.PreparedStatement;
-import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.SQLFeatureNotSupportedException;
 import java.sql.Statement;
+import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
 import java.util.Optional;
 import javax.sql.DataSource;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Rejects a transaction whose fencing token is older than one that the resource has seen. A lease can expire while its
  * holder is paused, even between the holder's own check and its write, so the database must do the checking.
  *
  * <pre>{@code
- * locks.lock("invoice-42").run(lease -> {
- *     try (Connection c = dataSource.getConnection()) {
- *         c.setAutoCommit(false);
- *         fence.check(c, "invoice-42", lease.token()); // first, in every transaction that reads or writes it
- *         ...                                          // read, compute, write
- *         c.commit();
- *     }
- * });
+ * locks.lock("invoice-42").run(lease -> fence.transaction(dataSource, lease, connection -> pay(connection)));
  * }</pre>
  *
  * <p>Each resource's largest token is a row of the table {@code mortise_fence} in the protected database. The check
- * raises it inside the caller's transaction, so it counts only if that transaction commits. The check also locks the
+ * raises it inside the transaction, so it counts only if that transaction commits. The check also locks the
  * row, so a newer holder cannot overtake a transaction that has passed. The lock itself may be in any store.
  *
- * <p>Check reads as well. A former holder that reads the new holder's data, and writes a result elsewhere, does the same
- * harm as a late write.
+ * <p>Fence reads as well. Otherwise a former holder can still write after the new holder has read.
  *
  * <p>Instances are stateless and thread-safe. A connection is used only by the calling thread, during the call. The
  * fence works with SQLite, PostgreSQL, MariaDB, MySQL and H2.
  */
 public final class JdbcFence {
-    private static final int LONGEST_SHARED = 500;
+    /** The work of a fenced transaction. */
+    @FunctionalInterface
+    public interface Body<T extends @Nullable Object, E extends Exception> {
+        /** Reads and writes on this connection. It must not commit, roll back or close it. */
+        T call(Connection transaction) throws SQLException, E;
+    }
 
     /** Creates a fence that uses the table {@code mortise_fence}. */
     public JdbcFence() {}
+
+    /**
+     * Runs the body in a new transaction that first checks the lease's token, under the lease's name. Commits if the body
+     * returns, and rolls back if it throws. The body runs at most once. A missing table {@code mortise_fence} is created.
+     *
+     * <p>The lease of a {@link dev.mortise.lock.SharedLock} is checked as a writer's.
+     *
+     * @return the body's result, after the commit
+     * @throws StaleTokenException if the database has seen a later holder; the body did not run
+     * @throws SQLException if the database reports an error, or the body ended the transaction. If the connection breaks
+     *     during the commit, the transaction may have committed
+     */
+    public <T extends @Nullable Object, E extends Exception> T transaction(
+            DataSource dataSource, Lease lease, Body<T, E> body) throws SQLException, E {
+        return transaction(dataSource, List.of(lease), body);
+    }
+
+    /**
+     * As {@link #transaction(DataSource, Lease, Body)}, and checks every lease.
+     *
+     * @throws IllegalArgumentException if there is no lease
+     */
+    public <T extends @Nullable Object, E extends Exception> T transaction(
+            DataSource dataSource, Iterable<Lease> leases, Body<T, E> body) throws SQLException, E {
+        List<Lease> ordered = new ArrayList<>();
+        leases.forEach(ordered::add);
+        if (ordered.isEmpty()) {
+            throw new IllegalArgumentException(
+                    "there is no lease to check; pass the leases that protect the transaction");
+        }
+        // Two transactions must lock their rows in the same order.
+        ordered.sort(Comparator.comparing(Lease::name));
+        return FencedTransaction.run(dataSource, ordered, false, Objects.requireNonNull(body, "body"));
+    }
+
+    /**
+     * As {@link #transaction(DataSource, Lease, Body)}, for a reader of a {@link dev.mortise.lock.SharedLock}; see {@link
+     * #checkRead}. Any other lease is checked as usual.
+     */
+    public <T extends @Nullable Object, E extends Exception> T readTransaction(
+            DataSource dataSource, Lease lease, Body<T, E> body) throws SQLException, E {
+        return FencedTransaction.run(dataSource, List.of(lease), true, Objects.requireNonNull(body, "body"));
+    }
 
     /**
      * Creates the table {@code mortise_fence} unless it exists, on a connection of its own. Call it at start-up, if no
@@ -59,18 +96,19 @@ public final class JdbcFence {
      */
     public void createTable(DataSource dataSource) throws SQLException {
         try (Connection connection = dataSource.getConnection()) {
-            String database = connection.getMetaData().getDatabaseProductName();
-            if (!List.of("SQLite", "PostgreSQL", "MariaDB", "MySQL", "H2").contains(database)) {
-                throw unsupported(database);
-            }
-            // The read comes first, because even CREATE TABLE IF NOT EXISTS needs the right to create.
-            String read = "SELECT token FROM mortise_fence WHERE 1 = 0";
-            if (failureOf(connection, read).isPresent()) {
-                Optional<SQLException> failure = failureOf(
-                        connection, Ddl.createTable(database.toLowerCase(Locale.ROOT) + ".sql", "mortise_fence"));
-                if (failure.isPresent() && failureOf(connection, read).isPresent()) {
-                    throw failure.get();
-                }
+            createTable(connection);
+        }
+    }
+
+    static void createTable(Connection connection) throws SQLException {
+        String database = FenceRows.databaseOf(connection);
+        // The read comes first, because even CREATE TABLE IF NOT EXISTS needs the right to create.
+        String read = "SELECT token FROM mortise_fence WHERE 1 = 0";
+        if (failureOf(connection, read).isPresent()) {
+            Optional<SQLException> failure =
+                    failureOf(connection, Ddl.createTable(database.toLowerCase(Locale.ROOT) + ".sql", "mortise_fence"));
+            if (failure.isPresent() && failureOf(connection, read).isPresent()) {
+                throw failure.get();
             }
         }
     }
@@ -91,33 +129,16 @@ public final class JdbcFence {
         }
     }
 
-    private static SQLException unsupported(String database) {
-        return new SQLFeatureNotSupportedException(
-                "JdbcFence works with SQLite, PostgreSQL, MariaDB, MySQL and H2, not with " + database);
-    }
-
     /**
-     * Checks that the token is not older than any that the resource has seen, and records it. Call this as the first
-     * statement of every transaction that reads or writes the resource, and roll back if it throws.
+     * Checks that the token is not older than any that the resource has seen, and records it, in a transaction that the
+     * caller or a framework manages. Call it first in every transaction that reads or writes the resource, roll back if
+     * it throws, and <b>commit even if the transaction only reads</b>. {@link #transaction} does all that.
      *
-     * <p>On SQLite, the check creates a missing table inside this transaction, so a rollback removes it again. You can
-     * also create it beforehand from the bundled {@code sqlite.sql}. The check holds the database's single write lock
-     * for the rest of the transaction, even one that only reads. The caller's {@code busy_timeout} limits the wait for
-     * that lock. A transaction that has read before the check can fail with {@code SQLITE_BUSY_SNAPSHOT}: roll back,
-     * and begin with the check.
+     * <p>The table must exist, except on SQLite: see {@link #createTable}. The check locks the resource's row for the rest
+     * of the transaction, and on SQLite the database. The connection's lock timeout limits the wait.
      *
-     * <p>On PostgreSQL, create the table beforehand, with {@link #createTable} or the bundled {@code postgresql.sql}. The check cannot do so,
-     * because a failed statement aborts the transaction, and concurrent creators would block each other. The table is
-     * found through the search path, like the tables that it protects. The check locks the resource's row for the rest
-     * of the transaction, and the caller's {@code lock_timeout} limits the wait. Under REPEATABLE READ and
-     * SERIALIZABLE, it fails with a serialization failure ({@code 40001}) if another transaction's check has committed
-     * since the snapshot: roll back, and repeat the transaction, including the check.
-     *
-     * <p>On MariaDB, MySQL and H2, also create the table beforehand,
-     * because creating it here would commit the caller's transaction. The check locks the resource's row for the rest
-     * of the transaction, and the caller's {@code innodb_lock_wait_timeout} or {@code LOCK_TIMEOUT} limits the wait.
-     * Under REPEATABLE READ, the default of MariaDB and MySQL, the first plain read takes the snapshot, so the check
-     * must precede it.
+     * <p>If the transaction's snapshot is older than another holder's commit, the check fails with a conflict: roll back,
+     * and repeat the transaction. It cannot detect that under H2's REPEATABLE READ, which has a snapshot for each table.
      *
      * @param transaction the caller's connection, with auto-commit off; this method neither commits nor closes it
      * @param resource the name of the protected resource, usually the lock's name; the rules for lock names apply
@@ -129,8 +150,7 @@ public final class JdbcFence {
      * @throws SQLException if the database reports an error
      */
     public void check(Connection transaction, String resource, long token) throws SQLException {
-        String row = StoredLayout.encode(Claim.requireName(resource));
-        require(resource, row, token, raise(transaction, row, token));
+        new FenceRows(transaction).check(resource, token, Access.EXCLUSIVE);
     }
 
     /**
@@ -140,9 +160,7 @@ public final class JdbcFence {
      * @param resource as for {@link #check}, but at most 500 bytes
      */
     public void checkWrite(Connection transaction, String resource, long token) throws SQLException {
-        String writes = rowOfWrites(resource);
-        check(transaction, resource, token);
-        long unused = raise(transaction, writes, token);
+        new FenceRows(transaction).check(resource, token, Access.WRITE);
     }
 
     /**
@@ -153,126 +171,6 @@ public final class JdbcFence {
      * @param resource as for {@link #checkWrite}
      */
     public void checkRead(Connection transaction, String resource, long token) throws SQLException {
-        String writes = rowOfWrites(resource);
-        String row = StoredLayout.encode(resource);
-        // The lock on this row must come first, or a stale writer and this reader could both pass.
-        long unused = raise(transaction, row, token);
-        // Raising to the smallest token reads the row as it is now, and takes no gap lock if it is missing.
-        require(resource, row, token, raise(transaction, writes, 1));
-    }
-
-    /** The row with the largest token of a write. No encoded name contains a space. */
-    private static String rowOfWrites(String resource) {
-        if (Claim.requireName(resource).getBytes(StandardCharsets.UTF_8).length > LONGEST_SHARED) {
-            throw new IllegalArgumentException("the resource of a shared lock must have at most " + LONGEST_SHARED
-                    + " bytes of UTF-8; shorten it");
-        }
-        return StoredLayout.encode(resource) + " written";
-    }
-
-    private static void require(String resource, String shown, long token, long newest) {
-        if (token < newest) {
-            throw new StaleTokenException(resource, shown, token, newest);
-        }
-    }
-
-    /** Locks the row, raises it to at least this token, and returns its value. */
-    private static long raise(Connection transaction, String name, long token) throws SQLException {
-        Objects.requireNonNull(transaction, "transaction");
-        if (token <= 0) {
-            throw new IllegalArgumentException("token must be positive: " + token);
-        }
-        if (transaction.getAutoCommit()) {
-            throw new IllegalStateException("auto-commit is on: call setAutoCommit(false) before the check, so that"
-                    + " what follows is in one transaction with it");
-        }
-        String database = transaction.getMetaData().getDatabaseProductName();
-        boolean passed;
-        String newest;
-        switch (database) {
-            case "SQLite" -> {
-                passed = raiseOrCreate(transaction, name, token);
-                newest = FenceStatements.SQLITE_NEWEST;
-            }
-            case "PostgreSQL" -> {
-                passed = raise(transaction, FenceStatements.POSTGRES_RAISE, name, token);
-                newest = FenceStatements.POSTGRES_NEWEST;
-            }
-            case "MariaDB" -> {
-                passed = raise(transaction, FenceStatements.MARIADB_RAISE, name, token);
-                newest = FenceStatements.MARIADB_NEWEST;
-            }
-            case "MySQL" -> {
-                try (PreparedStatement statement = transaction.prepareStatement(FenceStatements.MYSQL_RAISE)) {
-                    statement.setString(1, name);
-                    statement.setLong(2, token);
-                    statement.setLong(3, token);
-                    statement.executeUpdate();
-                }
-                newest = FenceStatements.MARIADB_NEWEST;
-                passed = newest(transaction, newest, name) == token;
-            }
-            case "H2" -> {
-                passed = raiseTwice(transaction, name, token);
-                newest = FenceStatements.H2_NEWEST;
-            }
-            default -> throw unsupported(database);
-        }
-        return passed ? token : Math.max(token + 1, newest(transaction, newest, name));
-    }
-
-    private static boolean raiseOrCreate(Connection transaction, String name, long token) throws SQLException {
-        try {
-            return raise(transaction, FenceStatements.SQLITE_RAISE, name, token);
-        } catch (SQLException e) {
-            if (!SqliteErrors.isMissingTable(e)) {
-                throw e;
-            }
-            // The table is not created before the check, because CREATE TABLE IF NOT EXISTS reads, and SQLite may
-            // refuse a write that follows a read.
-            try (Statement statement = transaction.createStatement()) {
-                statement.execute(Ddl.createTable(SqliteDialect.DDL, "mortise_fence"));
-            }
-            return raise(transaction, FenceStatements.SQLITE_RAISE, name, token);
-        }
-    }
-
-    /**
-     * Retries once, because H2's MERGE fails if another transaction has just inserted the row. That failure does not
-     * end the transaction.
-     */
-    private static boolean raiseTwice(Connection transaction, String name, long token) throws SQLException {
-        try {
-            return raise(transaction, FenceStatements.H2_RAISE, name, token);
-        } catch (SQLException e) {
-            if (e.getErrorCode() != H2Errors.DUPLICATE) {
-                throw e;
-            }
-            return raise(transaction, FenceStatements.H2_RAISE, name, token);
-        }
-    }
-
-    private static boolean raise(Connection transaction, String sql, String name, long token) throws SQLException {
-        try (PreparedStatement statement = transaction.prepareStatement(sql)) {
-            statement.setString(1, name);
-            statement.setLong(2, token);
-            try (ResultSet rows = statement.executeQuery()) {
-                boolean passed = false;
-                while (rows.next()) {
-                    // MariaDB also returns a row if the stored token is larger, so compare the value.
-                    passed = rows.getLong(1) == token;
-                }
-                return passed;
-            }
-        }
-    }
-
-    private static long newest(Connection transaction, String sql, String name) throws SQLException {
-        try (PreparedStatement statement = transaction.prepareStatement(sql)) {
-            statement.setString(1, name);
-            try (ResultSet rows = statement.executeQuery()) {
-                return rows.next() ? rows.getLong(1) : 0;
-            }
-        }
+        new FenceRows(transaction).check(resource, token, Access.READ);
     }
 }

@@ -130,16 +130,12 @@ class FenceIsolationTest {
         switch (kind) {
             case SQLITE -> throw new AssertionError("SQLite has one writer, and therefore no conflicts", e);
             case POSTGRESQL -> assertThat(e.getSQLState()).isEqualTo("40001");
-            default -> assertThat(e.getErrorCode()).isIn(1213, 1205, 1020, 40001, 50200, 90131);
+            default -> {
+                if (!"40001".equals(e.getSQLState())) {
+                    assertThat(e.getErrorCode()).as(e.toString()).isIn(1205, 1020, 50200, 90131);
+                }
+            }
         }
-    }
-
-    /**
-     * Under SERIALIZABLE, H2 takes its snapshot before the check waits. The newer holder then reads old data, and a race
-     * for a new resource fails with a duplicate key.
-     */
-    IntStream concurrentIsolations() {
-        return isolations().filter(level -> kind != TestStore.Kind.H2 || level != Connection.TRANSACTION_SERIALIZABLE);
     }
 
     /** Returns once a check that has just been submitted is blocked, as far as the database shows that. */
@@ -183,7 +179,7 @@ class FenceIsolationTest {
      * After a check, a newer holder waits and then sees the older holder's writes. The older token is then rejected.
      */
     @ParameterizedTest
-    @MethodSource("concurrentIsolations")
+    @MethodSource("isolations")
     void noOvertaking(int isolation) throws Exception {
         try (Connection first = begin(Connection.TRANSACTION_READ_COMMITTED)) {
             fence.check(first, "account", 1);
@@ -243,7 +239,7 @@ class FenceIsolationTest {
 
     /** The first check stays open while the second is made. Once the first commits, the second is stale. */
     @ParameterizedTest
-    @MethodSource("concurrentIsolations")
+    @MethodSource("isolations")
     void aReaderAndAWriterNeverBothPassOutOfOrder(int isolation) throws Exception {
         for (boolean readFirst : List.of(true, false)) {
             String resource = "r" + readFirst;
@@ -280,7 +276,7 @@ class FenceIsolationTest {
 
     /** Concurrent transactions commit in token order, even on a resource that has no row yet. */
     @ParameterizedTest
-    @MethodSource("concurrentIsolations")
+    @MethodSource("isolations")
     void races(int isolation) throws Exception {
         List<Long> committed = Collections.synchronizedList(new ArrayList<>());
         List<Future<?>> all = new ArrayList<>();
@@ -314,6 +310,79 @@ class FenceIsolationTest {
         }
         assertThat(committed).isNotEmpty().isSorted();
         assertThat(store.number("SELECT cents FROM account")).isEqualTo(committed.get(committed.size() - 1));
+    }
+
+    /** The levels with one snapshot for the whole transaction. H2's SNAPSHOT is 6. */
+    IntStream snapshots() {
+        return kind == TestStore.Kind.H2
+                ? IntStream.of(6, Connection.TRANSACTION_SERIALIZABLE)
+                : IntStream.of(
+                        kind == TestStore.Kind.SQLITE
+                                ? Connection.TRANSACTION_SERIALIZABLE
+                                : Connection.TRANSACTION_REPEATABLE_READ);
+    }
+
+    private void deposit(Connection c, String access, String resource, long token) throws SQLException {
+        if (access.equals("exclusive")) {
+            fence.check(c, resource, token);
+        } else {
+            fence.checkWrite(c, resource, token);
+        }
+        try (Statement s = c.createStatement()) {
+            s.executeUpdate("UPDATE account SET cents = " + (cents(c) + 1));
+        }
+        c.commit();
+    }
+
+    /** The missed commit is the resource's first, a lease's first, its second or its third. */
+    @ParameterizedTest
+    @MethodSource("snapshots")
+    void aSnapshotFromBeforeAnotherHoldersCommitIsAConflict(int isolation) throws SQLException {
+        try (Connection other = begin(Connection.TRANSACTION_READ_COMMITTED);
+                Connection late = begin(isolation)) {
+            for (String access : List.of("exclusive", "write", "read")) {
+                String resource = access + "%".repeat(access.equals("exclusive") ? 503 : 0);
+                for (long token : new long[] {1, 5, 5, 5}) {
+                    long before = cents(late);
+                    deposit(other, access, resource, token);
+                    assertThatThrownBy(() -> checkAs(access, late, resource))
+                            .as("%s after %d", access, token)
+                            .isInstanceOfSatisfying(SQLException.class, e -> {
+                                if (kind != TestStore.Kind.SQLITE) {
+                                    assertConflict(e);
+                                }
+                            });
+                    late.rollback();
+
+                    assertThat(cents(late)).isEqualTo(before + 1);
+                    checkAs(access, late, resource);
+                    checkAs(access, late, resource);
+                    late.rollback();
+                }
+            }
+        }
+    }
+
+    private void checkAs(String access, Connection c, String resource) throws SQLException {
+        if (access.equals("exclusive")) {
+            fence.check(c, resource, 9);
+        } else {
+            check(c, resource, 9, access.equals("read"));
+        }
+    }
+
+    /** An application may rely on a later locking read to precede its snapshot. */
+    @Test
+    void aFirstCheckTakesNoSnapshotOnInnoDb() throws SQLException {
+        try (Connection c = begin(Connection.TRANSACTION_REPEATABLE_READ)) {
+            fence.check(c, "account", 2);
+            if (kind == TestStore.Kind.MARIADB || kind == TestStore.Kind.MYSQL) {
+                store.change("UPDATE account SET cents = 3");
+                assertThat(cents(c)).isEqualTo(3);
+            }
+            c.commit();
+        }
+        assertThat(store.number("SELECT count(*) FROM mortise_fence")).isOne();
     }
 
     /** Creating the table could commit the transaction, so the check fails without it, except in SQLite. */

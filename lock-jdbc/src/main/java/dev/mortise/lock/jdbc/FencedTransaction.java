@@ -1,0 +1,129 @@
+package dev.mortise.lock.jdbc;
+
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.jdbc.FenceRows.Access;
+import java.lang.System.Logger.Level;
+import java.sql.Connection;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.List;
+import javax.sql.DataSource;
+import org.jspecify.annotations.Nullable;
+
+/** Runs {@link JdbcFence#transaction}. */
+final class FencedTransaction {
+    /** Each conflict means that another transaction has passed, so only a crowd of readers needs more than a few. */
+    private static final int MOST_CHECKS = 100;
+
+    /** MySQL's driver gives it the state of a conflict. */
+    private static final int MYSQL_LOCK_TIMEOUT = 1205;
+
+    private static final int MARIADB_ROW_CHANGED = 1020;
+    private static final int H2_ROW_CHANGED = 90131;
+
+    private FencedTransaction() {}
+
+    static <T extends @Nullable Object, E extends Exception> T run(
+            DataSource dataSource, List<Lease> leases, boolean read, JdbcFence.Body<T, E> body) throws SQLException, E {
+        Connection connection = dataSource.getConnection();
+        boolean restoresAutoCommit = false;
+        try {
+            boolean autoCommit = connection.getAutoCommit();
+            connection.setAutoCommit(false);
+            try {
+                check(connection, leases, read);
+                String mark = mark(connection, "SAVEPOINT mortise_fence");
+                T result = body.call(connection);
+                requireSameTransaction(connection, mark);
+                connection.commit();
+                restoresAutoCommit = autoCommit;
+                return result;
+            } catch (Throwable e) {
+                try {
+                    connection.rollback();
+                    restoresAutoCommit = autoCommit;
+                } catch (SQLException rollback) {
+                    e.addSuppressed(rollback);
+                }
+                throw e;
+            }
+        } finally {
+            // The outcome is settled, and a failure here must not hide it. Without a rollback, auto-commit would
+            // commit.
+            try (connection) {
+                if (restoresAutoCommit) {
+                    connection.setAutoCommit(true);
+                }
+            } catch (SQLException e) {
+                System.getLogger("dev.mortise.lock.jdbc").log(Level.DEBUG, "could not return a connection", e);
+            }
+        }
+    }
+
+    /** Repeats the checks after a conflict or for a missing table, which is safe because the body has not run. */
+    private static void check(Connection connection, List<Lease> leases, boolean read) throws SQLException {
+        for (int tries = 1; ; tries++) {
+            try {
+                FenceRows rows = new FenceRows(connection);
+                for (Lease lease : leases) {
+                    Access shared = read ? Access.READ : Access.WRITE;
+                    rows.check(
+                            lease.name(), lease.token(), lease.name().endsWith("#shared") ? shared : Access.EXCLUSIVE);
+                }
+                return;
+            } catch (SQLException e) {
+                String state = String.valueOf(e.getSQLState());
+                boolean mayLackTable = tries == 1 && state.startsWith("42");
+                boolean conflict = (state.equals(FenceRows.CONFLICT) && e.getErrorCode() != MYSQL_LOCK_TIMEOUT)
+                        || e.getErrorCode() == MARIADB_ROW_CHANGED
+                        || e.getErrorCode() == H2_ROW_CHANGED;
+                if (!mayLackTable && !(conflict && tries < MOST_CHECKS)) {
+                    throw e;
+                }
+                connection.rollback();
+                if (mayLackTable) {
+                    JdbcFence.createTable(connection);
+                }
+            }
+        }
+    }
+
+    /** A check ends with its transaction. PostgreSQL's driver also reports the commit of a failed one as a success. */
+    private static void requireSameTransaction(Connection connection, String mark) throws SQLException {
+        SQLException cause = null;
+        try {
+            if (mark(connection, "RELEASE SAVEPOINT mortise_fence").equals(mark)) {
+                return;
+            }
+        } catch (SQLException e) {
+            if (String.valueOf(e.getSQLState()).startsWith("08")) {
+                throw e;
+            }
+            cause = e;
+        }
+        throw new SQLException(
+                "the fenced transaction ended inside its body; the body must not commit, roll back, close the"
+                        + " connection, or continue after an SQLException",
+                "25000",
+                cause);
+    }
+
+    /** Returns the transaction's id where the database has one. Elsewhere it runs the statement for a savepoint. */
+    private static String mark(Connection connection, String savepoint) throws SQLException {
+        String sql = switch (FenceRows.databaseOf(connection)) {
+            case "PostgreSQL" -> "SELECT txid_current()";
+            case "H2" -> "SELECT TRANSACTION_ID()";
+            default -> savepoint;
+        };
+        try (Statement statement = connection.createStatement()) {
+            if (!statement.execute(sql)) {
+                return "";
+            }
+            try (ResultSet id = statement.getResultSet()) {
+                id.next();
+                return String.valueOf(id.getString(1));
+            }
+        }
+    }
+}
