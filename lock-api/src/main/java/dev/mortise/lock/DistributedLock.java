@@ -2,6 +2,7 @@ package dev.mortise.lock;
 
 import com.google.errorprone.annotations.CheckReturnValue;
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.engine.AsyncCall;
 import dev.mortise.lock.internal.engine.Engine;
 import dev.mortise.lock.internal.engine.LeaseOptions;
 import dev.mortise.lock.internal.engine.Ticket;
@@ -14,6 +15,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -178,12 +180,25 @@ public final class DistributedLock {
 
     /**
      * As {@link #run}, and returns the body's result, which may be null. The lock is released when the body returns, so
-     * it does not cover the work of an unfinished future; a client warns of that once.
+     * it does not cover the work of an unfinished future; a client warns of that once. Use {@link #callAsync} for that.
      */
     public <T extends @Nullable Object, E extends Exception> T call(LockFunction<T, E> body)
             throws E, InterruptedException {
         Objects.requireNonNull(body, "body");
         return engine.call(acquire(), body);
+    }
+
+    /**
+     * As {@link #call}, but does not block, and holds the lock until the body's stage completes. The body starts on one of
+     * the client's threads. The future completes after the release, with the stage's result or with what {@code call}
+     * would throw.
+     *
+     * <p>Cancelling or otherwise completing the future, as {@link CompletableFuture#orTimeout} does, ends the wait and
+     * leaves nothing held. A body that has started is not cancelled, and keeps the lock until its stage completes.
+     */
+    public <T extends @Nullable Object> CompletableFuture<T> callAsync(
+            LockFunction<? extends CompletionStage<T>, ?> body) {
+        return new AsyncCall<T>(engine, Objects.requireNonNull(body, "body")).start(name, options());
     }
 
     /** As {@link #tryCall(Duration, LockFunction)}, but gives up at once if the lock is held. */

@@ -17,8 +17,7 @@ final class UnfinishedResults {
                     .log(
                             Level.WARNING,
                             "a body of the lock '" + Claim.printable(name) + "' returned an unfinished future, whose"
-                                    + " work continues without the lock; wait for the future in the body, or acquire"
-                                    + " a lease and close it when the future completes",
+                                    + " work continues without the lock; wait for the future in the body, or use callAsync",
                             new Throwable("the body was called here"));
         }
     }

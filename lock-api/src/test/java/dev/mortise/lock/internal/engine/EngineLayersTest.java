@@ -33,7 +33,7 @@ class EngineLayersTest {
             List.of("Waiters", "Adoption", "Detachment"),
             List.of("Shutdown"),
             List.of("Engine"),
-            List.of("Inspection", "ReportedCall", "DetachedClaims", "ThreadLock", "TermThread"),
+            List.of("AsyncCall", "Inspection", "ReportedCall", "DetachedClaims", "ThreadLock", "TermThread"),
             List.of("Job", "Gate"),
             List.of("PermitLocks", "ReadPermits", "Reservations"),
             List.of("Reservation", "Revocation"),
