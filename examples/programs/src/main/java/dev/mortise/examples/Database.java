@@ -4,22 +4,24 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.jdbc.JdbcFence;
 import java.nio.file.Path;
 import java.sql.Connection;
-import java.sql.DriverManager;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.List;
+import javax.sql.DataSource;
+import org.sqlite.SQLiteDataSource;
 
 /**
  * The resource that the examples protect: an SQLite file, whatever store holds the locks. Its tables have no unique
  * constraints, so only the locks and their tokens keep it consistent.
  */
 final class Database {
-    private final String url;
+    private final SQLiteDataSource dataSource = new SQLiteDataSource();
+    private final JdbcFence fence = new JdbcFence();
 
     Database(Path file, String table) throws SQLException {
-        url = "jdbc:sqlite:" + file + "?busy_timeout=30000&transaction_mode=IMMEDIATE";
+        dataSource.setUrl("jdbc:sqlite:" + file + "?busy_timeout=30000");
         execute(List.of(), "CREATE TABLE IF NOT EXISTS " + table);
     }
 
@@ -35,20 +37,21 @@ final class Database {
     }
 
     /**
-     * Runs one statement in a transaction that first checks the tokens, and returns the first column of its result.
+     * Runs one statement in a transaction that first checks the tokens, if any, and returns the first column of its result.
      *
      * @throws dev.mortise.lock.jdbc.StaleTokenException if a later holder of one of the locks has been here
      */
     List<String> execute(Iterable<Lease> leases, String sql, Object... parameters) throws SQLException {
-        try (Connection transaction = DriverManager.getConnection(url)) {
-            transaction.setAutoCommit(false);
-            for (Lease lease : leases) {
-                new JdbcFence().check(transaction, lease.name(), lease.token());
-            }
-            List<String> column = query(transaction, sql, parameters);
-            transaction.commit();
-            return column;
+        if (leases.iterator().hasNext()) {
+            return fence.transaction(dataSource, leases, connection -> query(connection, sql, parameters));
         }
+        try (Connection connection = dataSource.getConnection()) {
+            return query(connection, sql, parameters);
+        }
+    }
+
+    DataSource dataSource() {
+        return dataSource;
     }
 
     List<String> execute(Lease lease, String sql, Object... parameters) throws SQLException {
@@ -59,7 +62,7 @@ final class Database {
         return !execute(leases, sql, parameters).isEmpty();
     }
 
-    private static List<String> query(Connection connection, String sql, Object[] parameters) throws SQLException {
+    static List<String> query(Connection connection, String sql, Object... parameters) throws SQLException {
         try (PreparedStatement statement = connection.prepareStatement(sql)) {
             for (int i = 0; i < parameters.length; i++) {
                 statement.setObject(i + 1, parameters[i]);

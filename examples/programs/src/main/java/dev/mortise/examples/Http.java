@@ -6,10 +6,12 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.nio.charset.StandardCharsets;
+import java.util.List;
+import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 
 /** A plain-text HTTP server on a free local port. It handles requests concurrently. */
-final class Http {
+final class Http implements AutoCloseable {
     private static final int LONGEST_BODY = 1000;
 
     record Reply(int status, String text) {
@@ -29,17 +31,28 @@ final class Http {
         Reply handle(String key, String body) throws Exception;
     }
 
+    interface Handler {
+        /** As {@link Route}, with the request's method and headers. */
+        Reply handle(HttpExchange request, String key, String body) throws Exception;
+    }
+
     private final HttpServer server;
+
+    private final ExecutorService threads = Executors.newCachedThreadPool();
 
     Http() throws IOException {
         server = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
-        server.setExecutor(Executors.newCachedThreadPool());
+        server.setExecutor(threads);
     }
 
     void route(String method, String path, Route route) {
+        route(List.of(method), path, (request, key, body) -> route.handle(key, body));
+    }
+
+    void route(List<String> methods, String path, Handler handler) {
         server.createContext(path, exchange -> {
             try (exchange) {
-                Reply reply = handle(exchange, method, path, route);
+                Reply reply = handle(exchange, methods, path, handler);
                 byte[] bytes = (reply.text() + "\n").getBytes(StandardCharsets.UTF_8);
                 exchange.getResponseHeaders().set("Content-Type", "text/plain; charset=utf-8");
                 exchange.sendResponseHeaders(reply.status(), bytes.length);
@@ -48,22 +61,35 @@ final class Http {
         });
     }
 
+    /** Starts the server, and returns its address. */
+    String listen() {
+        server.start();
+        return "http://localhost:" + server.getAddress().getPort();
+    }
+
+    @Override
+    public void close() {
+        server.stop(0);
+        threads.shutdown();
+    }
+
     /** Starts the server, and prints commands to try, with its address in place of {@code URL}. */
     void start(String name, String... commands) {
-        server.start();
-        String url = "http://localhost:" + server.getAddress().getPort();
+        String url = listen();
         System.out.println(name + " listens on " + url + "\n  "
                 + String.join("\n  ", commands).replace("URL", url));
     }
 
-    private static Reply handle(HttpExchange exchange, String method, String path, Route route) throws IOException {
+    private static Reply handle(HttpExchange exchange, List<String> methods, String path, Handler handler)
+            throws IOException {
+        String method = exchange.getRequestMethod();
         String key = exchange.getRequestURI().getPath().substring(path.length());
         byte[] body = exchange.getRequestBody().readNBytes(LONGEST_BODY + 1);
-        if (!exchange.getRequestMethod().equals(method) || key.isEmpty() || body.length > LONGEST_BODY) {
-            return new Reply(400, "use " + method + " " + path + "ID, with a short body");
+        if (!methods.contains(method) || key.isEmpty() || body.length > LONGEST_BODY) {
+            return new Reply(400, "use " + String.join(" or ", methods) + " " + path + "ID, with a short body");
         }
         try {
-            return route.handle(key, new String(body, StandardCharsets.UTF_8));
+            return handler.handle(exchange, key, new String(body, StandardCharsets.UTF_8));
         } catch (IllegalArgumentException e) {
             return new Reply(400, String.valueOf(e.getMessage()));
         } catch (Exception e) {

@@ -74,7 +74,7 @@ final class Options {
         return new Database(folder().resolve("data-" + Integer.toHexString(store) + ".db"), table);
     }
 
-    private Path folder() throws IOException {
+    Path folder() throws IOException {
         return Files.createDirectories(Path.of(text("--data")));
     }
 }

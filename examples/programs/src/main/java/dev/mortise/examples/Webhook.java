@@ -1,10 +1,14 @@
 package dev.mortise.examples;
 
+import static dev.mortise.examples.Database.query;
+
 import dev.mortise.examples.Http.Reply;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.Outcome;
+import dev.mortise.lock.jdbc.JdbcFence;
 import java.time.Duration;
 import java.util.Map;
+import javax.sql.DataSource;
 
 /** An HTTP receiver of events. Their sender repeats each delivery, to any receiver, until it gets status 200. */
 public final class Webhook {
@@ -15,14 +19,24 @@ public final class Webhook {
             Duration memory = options.duration("--remember");
             Duration work = options.duration("--work");
             LockClient locks = options.connectWithHandover();
-            Database database = options.database("events (id TEXT, payload TEXT)");
+            DataSource dataSource =
+                    options.database("events (id TEXT, payload TEXT)").dataSource();
+            JdbcFence fence = new JdbcFence();
             Http http = new Http();
             // Http replies 503 if the handler throws.
             http.route("POST", "/events/", (event, payload) -> {
                 Outcome outcome = locks.once("webhook/" + event, memory).run(lease -> {
                     System.out.println("handling " + event);
                     Thread.sleep(work.toMillis());
-                    database.execute(lease, "INSERT INTO events VALUES (?, ?)", event, payload);
+                    fence.transaction(dataSource, lease, connection -> {
+                        boolean isNew = query(connection, "SELECT id FROM events WHERE id = ?", event)
+                                .isEmpty();
+                        if (isNew) {
+                            // The event's other effects belong here too.
+                            query(connection, "INSERT INTO events VALUES (?, ?)", event, payload);
+                        }
+                        return isNew;
+                    });
                 });
                 return switch (outcome) {
                     case RAN -> Reply.ok("handled");

@@ -1,26 +1,33 @@
 package dev.mortise.examples;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Election;
+import dev.mortise.lock.FileFence;
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.Outcome;
 import dev.mortise.lock.SharedLock;
 import dev.mortise.lock.ThreadLock;
+import dev.mortise.lock.jdbc.JdbcFence;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.sql.Statement;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import javax.sql.DataSource;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 /** Every Java block in the guides is code that the build compiles. The tests here are those without a program. */
 class GuidesTest {
@@ -47,7 +54,12 @@ class GuidesTest {
     @Test
     void theGuidesQuoteCompiledCode() throws IOException {
         StringBuilder sources = new StringBuilder();
-        for (String folder : List.of("src", "../spring-boot/src", "../existing-lock/src")) {
+        for (String folder : List.of(
+                "src",
+                "../spring-boot/src",
+                "../existing-lock/src",
+                "../../lock-etcd/src/test/java",
+                "../../lock-mongodb/src/test/java")) {
             for (Path source : files(folder)) {
                 sources.append(withoutSpaces(Files.readString(source)));
             }
@@ -62,6 +74,44 @@ class GuidesTest {
                     .isNotEmpty()
                     .allMatch(block -> sources.indexOf(withoutSpaces(block)) >= 0);
         }
+    }
+
+    @Test
+    void fencedRow(@TempDir Path folder) throws Exception {
+        Database database = new Database(folder.resolve("app.db"), "invoice AS SELECT 42 AS id, 'open' AS state");
+        DataSource dataSource = database.dataSource();
+
+        JdbcFence fence = new JdbcFence();
+        locks.lock("invoice-42")
+                .run(lease -> fence.transaction(dataSource, lease, connection -> {
+                    try (Statement statement = connection.createStatement()) {
+                        return statement.executeUpdate("UPDATE invoice SET state = 'paid' WHERE id = 42");
+                    }
+                }));
+        assertThat(database.execute(List.of(), "SELECT state FROM invoice")).containsExactly("paid");
+    }
+
+    @Test
+    void fencedFile(@TempDir Path folder) throws Exception {
+        FileFence file = new FileFence(folder.resolve("report.txt"));
+        locks.lock("report").run(lease -> {
+            String text = file.read(lease.token())
+                    .map(bytes -> new String(bytes, UTF_8))
+                    .orElse("");
+            file.replace(lease.token(), (text + "done\n").getBytes(UTF_8));
+        });
+        assertThat(folder.resolve("report.txt")).hasContent("done\n");
+    }
+
+    @Test
+    void asynchronousWork() {
+        CompletableFuture<String> receipt = locks.lock("invoice-42").callAsync(lease -> payAsync(lease.token()));
+        assertThat(receipt.join()).startsWith("paid");
+        assertThat(locks.holder("invoice-42")).isEmpty();
+    }
+
+    private static CompletableFuture<String> payAsync(long token) {
+        return CompletableFuture.supplyAsync(() -> "paid with " + token);
     }
 
     @Test

@@ -41,9 +41,10 @@ class WebhookTest extends Programs {
     }
 
     @Test
-    void aSuccessIsForgotten() {
+    void anEventThatTheStoreHasForgottenHasNoSecondEffect() throws Exception {
         String event = url(start(Webhook.class, sqlite(), "--work", "0", "--remember", "1s"), "webhook") + "/events/1";
         assertThat(post(event)).isEqualTo("handled");
         assertThat(postWhile("duplicate", event)).isEqualTo("handled");
+        assertThat(column("SELECT id FROM events")).containsExactly("1");
     }
 }

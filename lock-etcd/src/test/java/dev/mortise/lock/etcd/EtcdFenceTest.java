@@ -75,6 +75,20 @@ class EtcdFenceTest {
     }
 
     @Test
+    void theFenceOfTheManual() throws Exception {
+        try (LockClient locks = LockClient.builder(direct()).build();
+                Lease lease = locks.lock("manual").acquire()) {
+            Op put = Op.put(bytes("manual"), bytes("1"), PutOption.DEFAULT);
+            Cmp held = new EtcdFence(client).of(lease.name(), lease.token()).orElseThrow();
+            boolean written =
+                    client.getKVClient().txn().If(held).Then(put).commit().get().isSucceeded();
+            assertThat(written).isTrue();
+            lease.release();
+            assertThat(write(held, "2")).isFalse();
+        }
+    }
+
+    @Test
     void aTransactionHappensOnlyWhileTheLockIsHeld() throws Exception {
         EtcdFence fence = new EtcdFence(client);
         try (EtcdBackend backend = direct()) {

@@ -34,6 +34,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import org.bson.Document;
+import org.bson.conversions.Bson;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
@@ -58,11 +59,12 @@ class MongoBackendTest {
 
     /** The fence of the manual. */
     private static long deposit(MongoCollection<Document> accounts, long token, Executable pause) throws Throwable {
-        var mine = and(eq("a"), not(gt("token", token)));
+        Bson mine = and(eq("a"), not(gt("token", token)));
         Document account = accounts.findOneAndUpdate(mine, Updates.set("token", token));
         pause.execute();
-        return accounts.updateOne(mine, Updates.set("balance", account.getInteger("balance") + 10))
-                .getMatchedCount();
+        int balance = account.getInteger("balance") + 10;
+        long written = accounts.updateOne(mine, Updates.set("balance", balance)).getMatchedCount();
+        return written;
     }
 
     @Test
