@@ -33,7 +33,7 @@ import java.util.stream.Stream;
  * checks the token, and finally renames the draft to the file. An older writer therefore finishes before the newer holder
  * reads, or has lost its draft. No caller waits for another, so a paused one blocks nobody.
  *
- * <p>All callers must use the tokens of one lock. The file system must rename atomically, and show every change of a
+ * <p>All callers must use the tokens of one exclusive lock. The file system must rename atomically, and show every change of a
  * folder to all callers at once.
  */
 public final class FileFence {
@@ -118,8 +118,12 @@ public final class FileFence {
         for (int links = 0; links < MOST_LINKS && Files.isSymbolicLink(file); links++) {
             file = file.resolveSibling(Files.readSymbolicLink(file));
         }
-        if (Files.isDirectory(file) || Files.isSymbolicLink(file) || !Files.isDirectory(folderOf(file))) {
-            throw new FileSystemException(path.toString(), null, "FileFence needs a file's path in an existing folder");
+        if (Files.isDirectory(file) || Files.isSymbolicLink(file)) {
+            throw new FileSystemException(
+                    path.toString(), null, "it is a folder or a loop of links; give a file's path");
+        }
+        if (!Files.isDirectory(folderOf(file))) {
+            throw new NoSuchFileException(path.toString(), null, "its folder is missing; create that first");
         }
         return file;
     }
@@ -138,6 +142,9 @@ public final class FileFence {
                 sync(draft);
                 Files.move(draft, fence, StandardCopyOption.ATOMIC_MOVE);
             } catch (FileSystemException e) {
+                if (Files.isRegularFile(fence)) {
+                    throw new FileSystemException(fence.toString(), null, "the fence needs this name; move the file");
+                }
                 if (!Files.isDirectory(fence)) {
                     throw e;
                 }

@@ -75,7 +75,7 @@ class FileFenceTest {
     void badInputChangesNothing() throws IOException {
         assertThatThrownBy(() -> fence.read(0)).isInstanceOf(IllegalArgumentException.class);
         for (Path wrong : List.of(folder, folder.resolve("missing/a"), folder.getRoot())) {
-            assertThatThrownBy(() -> new FileFence(wrong).read(1)).hasMessageContaining("existing folder");
+            assertThatThrownBy(() -> new FileFence(wrong).read(1)).hasMessageContaining("folder");
         }
         assertThat(folder).isEmptyDirectory();
         fence.replace(5, "a".getBytes(UTF_8));

@@ -104,7 +104,7 @@ final class FencedTransaction {
         }
         throw new SQLException(
                 "the fenced transaction ended inside its body; the body must not commit, roll back, close the"
-                        + " connection, or continue after an SQLException",
+                        + " connection, run DDL that commits, or continue after an SQLException",
                 "25000",
                 cause);
     }
