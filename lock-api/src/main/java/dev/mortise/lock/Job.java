@@ -9,11 +9,13 @@ import dev.mortise.lock.internal.recipe.Inspection;
 import dev.mortise.lock.internal.recipe.Marks;
 import dev.mortise.lock.internal.recipe.Patience;
 import dev.mortise.lock.internal.recipe.ReportedCall;
+import dev.mortise.lock.internal.recipe.ThreadHolds;
 import dev.mortise.lock.spi.Claim;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Supplier;
@@ -35,7 +37,7 @@ import java.util.function.Supplier;
  * <p>A caller waits for at most its patience while the job is due and its lock is held, or the store is unavailable. It
  * retries for at least one call timeout after a store failure, and so does a caller with a slot whose lock is held. On a
  * store with a {@linkplain dev.mortise.lock.spi.Guarantees#quarantines() quarantine}, the first caller after a crash
- * also waits for that.
+ * also waits for that. A thread that holds the lock through {@link DistributedLock#asLock()} runs the job under that lease.
  *
  * <p>Every run throws {@link IllegalStateException} if the store keeps no marks or the mark is more than a day too far
  * ahead, {@link LockStoreException} if the body was not run because the store stayed unavailable, and {@link
@@ -50,26 +52,28 @@ public final class Job {
     private final EngineContext context;
     private final Marks marks;
     private final Inspection inspection;
+    private final ThreadHolds threadHolds;
     private final String name;
     private final LeaseOptions options;
 
-    Job(Engine engine, Marks marks, Inspection inspection, String name, LeaseOptions options) {
+    Job(Engine engine, Marks marks, Inspection inspection, ThreadHolds threadHolds, String name, LeaseOptions options) {
         this.engine = engine;
         this.context = engine.context();
         this.marks = marks;
         this.inspection = inspection;
+        this.threadHolds = threadHolds;
         this.name = name;
         this.options = options;
     }
 
     /** Returns this job with another lease length, which is how long a crashed run delays the takeover. */
     public Job withLease(Duration lease) {
-        return new Job(engine, marks, inspection, name, options.withLease(context.requireLease(lease)));
+        return new Job(engine, marks, inspection, threadHolds, name, options.withLease(context.requireLease(lease)));
     }
 
     /** Returns this job with runs that lose their lease after this long; see {@link DistributedLock#holdAtMost}. */
     public Job holdAtMost(Duration most) {
-        return new Job(engine, marks, inspection, name, options.limitedTo(most));
+        return new Job(engine, marks, inspection, threadHolds, name, options.limitedTo(most));
     }
 
     /**
@@ -246,8 +250,11 @@ public final class Job {
             if (over) {
                 return new Admission(Outcome.BUSY, Optional.empty());
             }
-            Optional<Lease> lease = retries.retrying(() -> inspection.acquireOrFindHolder(name, options))
-                    .lease();
+            ThreadHolds.Entry own = threadHolds.get(ThreadHolds.Key.reentrant(name));
+            Optional<Lease> lease = own != null
+                    ? Optional.of(engine.derive(own.lease(), List.of(own.lease()), () -> true))
+                    : retries.retrying(() -> inspection.acquireOrFindHolder(name, options))
+                            .lease();
             if (lease.isPresent()) {
                 return keepIfDue(lease.get(), due.step(marks.wallMillis()), markFirst);
             }

@@ -57,7 +57,7 @@ final class Recipes {
     }
 
     Job job(String name, LeaseOptions options) {
-        return new Job(engine, marks, inspection, name, options);
+        return new Job(engine, marks, inspection, threadHolds, name, options);
     }
 
     Once once(String name, Duration memory, LeaseOptions options) {
@@ -77,7 +77,7 @@ final class Recipes {
         return new ThreadLock(
                 engine,
                 threadHolds,
-                new ThreadHolds.Key("reentrant", name),
+                ThreadHolds.Key.reentrant(name),
                 patience -> engine.acquire(name, options, true, patience));
     }
 

@@ -77,4 +77,23 @@ class JobTest {
                 .isInstanceOf(LeaseLostException.class);
         assertThat(job.mark()).isEmpty();
     }
+
+    @Test
+    void aThreadThatHoldsTheLockRunsTheJobUnderItsLease() throws Exception {
+        try (LockClient client = LockClient.builder(new InMemoryBackend()).build()) {
+            ThreadLock lock = client.lock("own").asLock();
+            lock.lock();
+            for (Outcome expected : new Outcome[] {Outcome.RAN, Outcome.ALREADY_DONE}) {
+                assertThat(client.job("own")
+                                .untilDoneEvery(
+                                        Duration.ofHours(1),
+                                        Duration.ZERO,
+                                        lease -> assertThat(lease.token())
+                                                .isEqualTo(lock.lease().token())))
+                        .isEqualTo(expected);
+            }
+            assertThat(lock.lease().isHeld()).isTrue();
+            lock.unlock();
+        }
+    }
 }

@@ -21,6 +21,7 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executor;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -285,10 +286,8 @@ public final class Engine {
     }
 
     private void enterBody(Lease lease, boolean records) {
-        List<Lease> parts =
-                context.api().control(lease) instanceof DerivedLease derived ? derived.parts() : List.of(lease);
         try {
-            shutdown.enterBody(lease, parts.stream().map(this::holdOf).toList(), records);
+            shutdown.enterBody(lease, holdsOf(lease).toList(), records);
         } catch (LeaseLostException | IllegalStateException e) {
             lease.close();
             throw e;
@@ -340,6 +339,12 @@ public final class Engine {
         } finally {
             context.unlock();
         }
+    }
+
+    private Stream<Hold> holdsOf(Lease lease) {
+        return context.api().control(lease) instanceof DerivedLease derived
+                ? derived.parts().stream().flatMap(this::holdsOf)
+                : Stream.of(holdOf(lease));
     }
 
     private Hold holdOf(Lease lease) {

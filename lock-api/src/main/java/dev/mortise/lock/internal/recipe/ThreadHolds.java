@@ -9,7 +9,11 @@ import org.jspecify.annotations.Nullable;
 /** The leases that each thread holds through the {@link ThreadLock} views of one client. */
 public final class ThreadHolds {
     /** A lock's name, and whether it is reentrant, read or write. */
-    public record Key(String kind, String name) {}
+    public record Key(String kind, String name) {
+        public static Key reentrant(String name) {
+            return new Key("reentrant", name);
+        }
+    }
 
     /** A lease, how often the thread has entered it, and whether the last unlock releases it. */
     public record Entry(Lease lease, int count, boolean owned) {
