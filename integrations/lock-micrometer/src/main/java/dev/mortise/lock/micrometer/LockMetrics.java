@@ -19,6 +19,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
@@ -57,6 +58,8 @@ public final class LockMetrics implements LockListener, MeterBinder {
     private final Map<String, AtomicLong> lastSuccesses = new ConcurrentHashMap<>();
     /** Guarded by this. */
     private final Set<String> expectedJobs = new HashSet<>();
+
+    private final Set<String> jobGroups = new ConcurrentSkipListSet<>();
 
     private final Map<String, AtomicLong> leaders = new ConcurrentHashMap<>();
     /** The number of leases by name and token. A reader that was the writer has the writer's token. */
@@ -119,6 +122,11 @@ public final class LockMetrics implements LockListener, MeterBinder {
         }
     }
 
+    /** Tags every job that is named {@code NAME:KEY} with this name alone, so that its keys do not become tags. */
+    public void groupJobs(String name) {
+        jobGroups.add(name);
+    }
+
     /** Registers the job's meters at its first use. */
     private String tagOf(String name) {
         String job = lastSuccesses.size() < MOST_NAMES || lastSuccesses.containsKey(name) ? name : "(other)";
@@ -153,7 +161,14 @@ public final class LockMetrics implements LockListener, MeterBinder {
 
     @Override
     public void onJob(JobEvent event) {
-        String job = tagOf(event.name());
+        String name = event.name();
+        String job = tagOf(
+                lastSuccesses.containsKey(name)
+                        ? name
+                        : jobGroups.stream()
+                                .filter(group -> name.startsWith(group + ":"))
+                                .findFirst()
+                                .orElse(name));
         jobCalls(job, event.kind()).increment();
         if (event.kind() == JobEvent.Kind.SUCCEEDED) {
             Objects.requireNonNull(lastSuccesses.get(job)).set(event.time().toEpochMilli());
