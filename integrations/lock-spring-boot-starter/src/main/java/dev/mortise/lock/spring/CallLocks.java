@@ -12,6 +12,7 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Stream;
 
 /** The locks of one method call. They are released when the call, its stage and its transaction have all finished. */
 final class CallLocks {
@@ -65,10 +66,22 @@ final class CallLocks {
             LockClient client, LockedMethod method, LockedMethod.Kind kind, String name, Duration patience)
             throws InterruptedException {
         if (kind == LockedMethod.Kind.AT_MOST_EVERY) {
-            return client.job(name).tryAcquireAtMostEvery(method.interval()).map(CallLocks::forAnyThread);
+            return client.job(name).tryAcquireAtMostEvery(method.interval()).map(lease -> {
+                // The thread can re-enter the lock for as long as its transaction keeps it.
+                ThreadLock view = client.lock(name).asLock();
+                view.lockWith(lease);
+                Held held = forAnyThread(lease);
+                return new Held(lease, () -> {
+                    try {
+                        held.release().run();
+                    } finally {
+                        view.unlock();
+                    }
+                });
+            });
         }
         if (kind == LockedMethod.Kind.PERMITS) {
-            Optional<Lease> enclosing = CurrentLease.all().stream()
+            Optional<Lease> enclosing = Stream.concat(CurrentLease.all().stream(), Transactions.keptLeases())
                     .filter(lease -> !method.returnsStage() && lease.name().startsWith(name + "#permit-"))
                     .findFirst();
             return enclosing.isPresent()

@@ -2,9 +2,13 @@ package dev.mortise.lock.spring;
 
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.jdbc.JdbcFence;
+import dev.mortise.lock.spi.Claim;
 import java.lang.reflect.Method;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.sql.SQLFeatureNotSupportedException;
+import java.sql.SQLTimeoutException;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -13,6 +17,7 @@ import javax.sql.DataSource;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.annotation.BeanFactoryAnnotationUtils;
 import org.springframework.core.env.Environment;
+import org.springframework.dao.CannotAcquireLockException;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.transaction.CannotCreateTransactionException;
 import org.springframework.transaction.IllegalTransactionStateException;
@@ -25,6 +30,12 @@ import org.springframework.util.ReflectionUtils;
 /** Checks the tokens of {@linkplain Locked#fenced() fenced} methods, in the database of their transaction. Thread-safe. */
 final class Fences {
     private static final JdbcFence FENCE = new JdbcFence();
+
+    /** Fenced readers pass one at a time, so even a call without patience must wait a little. */
+    private static final int LEAST_WAIT_SECONDS = 3;
+
+    /** Some drivers convert the timeout to an int of milliseconds. */
+    private static final int MOST_WAIT_SECONDS = 1_000_000;
 
     private final BeanFactory beans;
     private final Environment environment;
@@ -39,7 +50,8 @@ final class Fences {
         try {
             prepare(method);
         } catch (CannotCreateTransactionException e) {
-            if (new MortiseProperties(environment).failFast()) {
+            if (new MortiseProperties(environment).failFast()
+                    || e.getCause() instanceof SQLFeatureNotSupportedException) {
                 throw e;
             }
         }
@@ -82,29 +94,60 @@ final class Fences {
                 null);
     }
 
-    void check(LockedMethod method, List<Lease> leases) {
+    void check(LockedMethod method, List<Lease> leases, Duration patience) {
         DataSource database = Objects.requireNonNull(databases.get(method.transactionManager()));
         if (!TransactionSynchronizationManager.isActualTransactionActive()
                 || !TransactionSynchronizationManager.hasResource(database)) {
             throw new IllegalTransactionStateException(method + " is fenced, but its database has no open transaction;"
                     + " enable transaction management, and name the method's transaction manager in @Transactional");
         }
-        Jdbc.check(database, method.kind(), leases);
+        Jdbc.check(database, method, leases, (int)
+                Math.max(LEAST_WAIT_SECONDS, Math.min(patience.toSeconds() + 1, MOST_WAIT_SECONDS)));
     }
 
     /** Loaded only by applications that fence, because spring-jdbc is optional. */
     private static final class Jdbc {
-        static void check(DataSource database, LockedMethod.Kind kind, List<Lease> leases) {
-            new JdbcTemplate(database).execute((Connection transaction) -> {
+        static void check(DataSource database, LockedMethod method, List<Lease> leases, int seconds) {
+            JdbcTemplate jdbc = new JdbcTemplate(database);
+            jdbc.execute((Connection transaction) -> {
+                // H2 and SQLite have short timeouts of their own, and H2 would keep this one for the session.
+                if (!List.of("H2", "SQLite").contains(transaction.getMetaData().getDatabaseProductName())) {
+                    jdbc.setQueryTimeout(seconds);
+                }
                 for (Lease lease : leases) {
-                    switch (kind) {
-                        case READ -> FENCE.checkRead(transaction, lease.name(), lease.token());
-                        case WRITE -> FENCE.checkWrite(transaction, lease.name(), lease.token());
-                        default -> FENCE.check(transaction, lease.name(), lease.token());
+                    try {
+                        switch (method.kind()) {
+                            case READ -> FENCE.checkRead(transaction, lease.name(), lease.token());
+                            case WRITE -> FENCE.checkWrite(transaction, lease.name(), lease.token());
+                            default -> FENCE.check(transaction, lease.name(), lease.token());
+                        }
+                    } catch (SQLException e) {
+                        throw explained(e, method + ": the fence of " + Claim.printable(lease.name()));
                     }
                 }
                 return leases;
             });
+        }
+
+        private static SQLException explained(SQLException e, String fence) {
+            String state = String.valueOf(e.getSQLState());
+            if (e instanceof SQLTimeoutException
+                    || List.of("57014", "55P03", "70100").contains(state)
+                    || e.getErrorCode() == 1205) {
+                LockBusyException busy =
+                        new LockBusyException(fence + " stayed locked by another transaction, perhaps that"
+                                + " of a paused instance; retry, and let the database end idle transactions");
+                busy.initCause(e);
+                throw busy;
+            }
+            if (state.equals("40001") || e.getErrorCode() == 1020 || e.getErrorCode() == 90131) {
+                throw new CannotAcquireLockException(
+                        fence + " conflicts with another holder's commit, which this"
+                                + " transaction cannot see; repeat the whole transaction. To avoid this, use READ COMMITTED, or let"
+                                + " the locked method begin the transaction",
+                        e);
+            }
+            return e;
         }
     }
 }

@@ -10,7 +10,7 @@ import org.springframework.aop.ProxyMethodInvocation;
 final class InsideTransaction implements MethodInterceptor {
     @Override
     public @Nullable Object invoke(MethodInvocation call) throws Throwable {
-        Objects.requireNonNull(LockedCall.of((ProxyMethodInvocation) call)).beforeMethod();
-        return call.proceed();
+        return Objects.requireNonNull(LockedCall.of((ProxyMethodInvocation) call))
+                .insideTransaction(call);
     }
 }

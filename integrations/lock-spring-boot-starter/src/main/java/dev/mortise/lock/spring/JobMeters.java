@@ -2,5 +2,5 @@ package dev.mortise.lock.spring;
 
 /** Keeps Micrometer, which is optional, out of the class that finds the jobs. */
 interface JobMeters {
-    void expect(String job);
+    void expect(LockedMethod job);
 }

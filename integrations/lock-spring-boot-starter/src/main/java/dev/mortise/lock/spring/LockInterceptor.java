@@ -16,8 +16,8 @@ final class LockInterceptor implements MethodInterceptor {
     record Parts(
             Stores stores,
             Fences fences,
-            StaleEntities entities,
-            GracefulShutdown shutdown,
+            StaleReads staleReads,
+            RunningCalls calls,
             ObservationRegistry observations,
             @Nullable CacheInterceptor cache) {}
 

@@ -59,13 +59,14 @@ public @interface Locked {
     String atMostEvery() default "";
 
     /**
-     * As {@link #atMostEvery}, but only a call that returned counts. If it throws or its process dies, an instance that is
+     * As {@link #atMostEvery}, but only a call that returned, and whose transaction committed, counts. Any exception rolls
+     * that transaction back, unless {@code noRollbackFor} names it. If the call fails or its process dies, an instance that is
      * still waiting, for its {@link #patience}, runs it. The caller must not have a transaction open that the method joins.
      */
     String untilDoneEvery() default "";
 
     /**
-     * Skips the call if one with the same key has returned less than this long ago; see {@link dev.mortise.lock.Once}. A
+     * Skips the call if one with the same key has succeeded, as for {@link #untilDoneEvery}, less than this long ago; see {@link dev.mortise.lock.Once}. A
      * call that meets a running one waits, and then follows {@link #ifBusy}. The method must return {@code void} or an
      * {@code Optional}, and the caller must not have a transaction open that it joins.
      */

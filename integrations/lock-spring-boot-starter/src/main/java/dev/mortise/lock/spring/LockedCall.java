@@ -6,6 +6,7 @@ import dev.mortise.lock.LockBody;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.Outcome;
 import dev.mortise.lock.ThreadLock;
+import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spring.LockedMethod.Kind;
 import io.micrometer.observation.Observation;
@@ -16,10 +17,12 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
+import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
 import org.springframework.aop.ProxyMethodInvocation;
 import org.springframework.dao.CannotAcquireLockException;
 import org.springframework.transaction.IllegalTransactionStateException;
+import org.springframework.transaction.support.ResourceHolderSupport;
 import org.springframework.util.ReflectionUtils;
 
 /** One call of a {@link Locked} method, from the wait for its locks to their release. */
@@ -37,11 +40,21 @@ final class LockedCall {
     /** Whether an outer retry has begun this run before. It has then marked the interval, and must not be skipped. */
     private final boolean resumesJob;
 
+    private final long fenceDeadline;
+
     private List<Lease> leases = List.of();
+    private List<ResourceHolderSupport> resources = outer.resources();
     private boolean started;
     private boolean returned;
     private boolean leftOuterTransaction;
-    private boolean committedBehindFence;
+    /** The stage of a future reads it on another thread. */
+    private volatile boolean committedBehindFence;
+    /** Whether the method has run in a transaction of its own that has not committed. */
+    private boolean uncommitted;
+    /** Whether the method has returned, and its own transaction has committed. */
+    private boolean committed;
+
+    private @Nullable Throwable failureAfterCommit;
     private @Nullable Object result;
 
     LockedCall(LockInterceptor.Parts beans, LockClient client, LockedMethod method, ProxyMethodInvocation call) {
@@ -54,6 +67,7 @@ final class LockedCall {
         LockedCall earlier = of(call);
         resumesJob = method.kind() == Kind.AT_MOST_EVERY && earlier != null && (earlier.started || earlier.resumesJob);
         call.setUserAttribute(ATTRIBUTE, this);
+        fenceDeadline = System.nanoTime() + Nanos.of(method.patience());
     }
 
     /** The latest call of this invocation, whose attributes its retries share. */
@@ -63,7 +77,7 @@ final class LockedCall {
 
     @Nullable
     Object run() throws Throwable {
-        Runnable end = beans.shutdown().beginCall();
+        Runnable end = beans.calls().beginCall();
         CompletableFuture<?> work = CompletableFuture.completedFuture(null);
         try {
             if (method.isFenced()) {
@@ -102,31 +116,47 @@ final class LockedCall {
         }
     }
 
-    private @Nullable Object runRecipe() throws Exception {
+    /** Keeps a recipe from recording a success. */
+    private static final class RolledBack extends Exception {
+        private static final long serialVersionUID = 1;
+    }
+
+    private @Nullable Object runRecipe() throws Throwable {
         LockBody<Exception> body = lease -> {
             try {
                 proceed(CallLocks.borrowing(lease));
             } catch (Exception | Error e) {
-                throw e;
+                if (!committed) {
+                    throw e;
+                }
+                failureAfterCommit = e;
             } catch (Throwable e) {
                 throw new UndeclaredThrowableException(e);
+            }
+            if (uncommitted) {
+                throw new RolledBack();
             }
             returned = true;
         };
         String name = names.get(0);
+        Outcome outcome = Outcome.RAN;
         try {
-            Outcome outcome = switch (method.kind()) {
+            outcome = switch (method.kind()) {
                 case ONCE -> client.once(name, method.interval()).run(method.patience(), body);
                 case UNTIL_DONE -> client.job(name).untilDoneEvery(method.interval(), method.patience(), body);
                 default -> client.job(name).atMostEvery(method.interval(), Duration.ZERO, body);
             };
-            return outcome == Outcome.RAN ? result : skip(outcome);
+        } catch (RolledBack e) {
+            return result;
         } catch (LeaseLostException e) {
-            if (returned && committedBehindFence) {
-                return result;
+            if (!returned || !committedBehindFence) {
+                throw e;
             }
-            throw e;
         }
+        if (failureAfterCommit != null) {
+            throw failureAfterCommit;
+        }
+        return outcome == Outcome.RAN ? result : skip(outcome);
     }
 
     private @Nullable Object skip(Outcome outcome) {
@@ -145,9 +175,7 @@ final class LockedCall {
             try {
                 proceed(locks);
             } finally {
-                if (joinsOuterTransaction()) {
-                    Transactions.keepUntilCompletion(locks);
-                }
+                Transactions.keepUntilCompletion(locks, joinsOuterTransaction(), resources, !method.returnsStage());
             }
         } catch (Throwable e) {
             locks.done().ifPresent(e::addSuppressed);
@@ -155,16 +183,20 @@ final class LockedCall {
         }
         Optional<CompletionStage<?>> pending = method.returnsStage() ? Results.stageOf(result) : Optional.empty();
         if (pending.isPresent()) {
-            CompletableFuture<?> released = Results.releasedAfter(pending.get(), locks);
+            CompletableFuture<?> released = Results.releasedAfter(pending.get(), () -> release(locks));
             result = released;
             return released.copy();
         }
-        Optional<LeaseLostException> lost = locks.done();
-        // The fence has ordered the commit before every newer holder's work, so the caller must not repeat it.
-        if (lost.isPresent() && !committedBehindFence) {
+        Optional<LeaseLostException> lost = release(locks);
+        if (lost.isPresent()) {
             throw lost.get();
         }
         return CompletableFuture.completedFuture(null);
+    }
+
+    /** The fence orders a commit before every newer holder's work, so a later loss must not make the caller repeat it. */
+    private Optional<LeaseLostException> release(CallLocks locks) {
+        return locks.done().filter(lost -> !committedBehindFence);
     }
 
     private void proceed(CallLocks locks) throws Throwable {
@@ -192,20 +224,53 @@ final class LockedCall {
         return outer.isOpen() && !leftOuterTransaction;
     }
 
-    /** Runs directly before the method, inside its transaction. */
-    void beforeMethod() {
+    /** Runs the method itself, inside its transaction. */
+    @Nullable
+    Object insideTransaction(MethodInvocation inner) throws Throwable {
+        beforeMethod();
+        if (!method.kind().recordsSuccess() || !Transactions.Snapshot.take().isOpen()) {
+            return inner.proceed();
+        }
+        uncommitted = true;
+        try {
+            Object value = inner.proceed();
+            Transactions.afterCommit(() -> {
+                uncommitted = false;
+                committed = true;
+            });
+            return value;
+        } catch (Throwable e) {
+            // The work does not count as done, so it must not stay. Spring would commit after a checked exception.
+            if (!method.asksToCommitAfter(e)) {
+                Transactions.rollBack();
+            }
+            throw e;
+        }
+    }
+
+    private void beforeMethod() {
         leftOuterTransaction = outer.isSuspended();
+        resources = Transactions.Snapshot.bound();
         if (joinsOuterTransaction() && method.kind().recordsSuccess()) {
             throw new IllegalTransactionStateException(method + " would count as done before its caller's transaction"
                     + " commits; call it outside that transaction, or give it propagation REQUIRES_NEW");
         }
+        if (method.kind().recordsSuccess()) {
+            MessageSessions.warnIfTransacted(method, outer.resources());
+        }
         if (method.isFenced()) {
-            beans.fences().check(method, leases);
+            beans.fences().check(method, leases, Duration.ofNanos(fenceDeadline - System.nanoTime()));
             Transactions.afterCommit(() -> committedBehindFence = true);
         }
         // After the fence, because a paused holder can commit until then.
         if (!enclosing.containsAll(leases)) {
-            beans.entities().refresh(method, outer, joinsOuterTransaction());
+            beans.staleReads()
+                    .prevent(
+                            method,
+                            outer.resources().stream()
+                                    .filter(resources::contains)
+                                    .toList(),
+                            joinsOuterTransaction());
         }
     }
 }

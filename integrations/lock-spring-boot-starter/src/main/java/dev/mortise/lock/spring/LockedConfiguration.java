@@ -68,10 +68,22 @@ final class LockedConfiguration {
         return new Fences(beans, environment);
     }
 
-    @Bean(GracefulShutdown.BEAN)
+    @Bean(RunningCalls.BEAN)
     @Lazy(false)
-    GracefulShutdown shutdown(ConfigurableApplicationContext context) {
-        return new GracefulShutdown(context);
+    RunningCalls runningCalls(ConfigurableApplicationContext context) {
+        return new RunningCalls(context);
+    }
+
+    @Bean
+    @Lazy(false)
+    GracefulShutdown mortiseGracefulShutdown(RunningCalls calls) {
+        return new GracefulShutdown(calls);
+    }
+
+    @Bean
+    @Lazy(false)
+    StaleReads mortiseStaleReads(Environment environment) {
+        return new StaleReads(new MortiseProperties(environment).staleEntities());
     }
 
     @Bean
@@ -84,8 +96,8 @@ final class LockedConfiguration {
                         SingletonSupplier.of(() -> new LockInterceptor.Parts(
                                 beans.getBean(Stores.class),
                                 beans.getBean(Fences.class),
-                                new StaleEntities(),
-                                beans.getBean(GracefulShutdown.class),
+                                beans.getBean(StaleReads.class),
+                                beans.getBean(RunningCalls.class),
                                 beans.getBeanProvider(ObservationRegistry.class)
                                         .getIfUnique(() -> ObservationRegistry.NOOP),
                                 beans.getBeanProvider(CacheInterceptor.class).getIfUnique()))));

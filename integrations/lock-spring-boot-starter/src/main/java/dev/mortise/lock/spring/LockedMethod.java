@@ -1,5 +1,6 @@
 package dev.mortise.lock.spring;
 
+import static org.springframework.transaction.TransactionDefinition.PROPAGATION_MANDATORY;
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_NEVER;
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_NOT_SUPPORTED;
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_SUPPORTS;
@@ -7,6 +8,7 @@ import static org.springframework.transaction.TransactionDefinition.PROPAGATION_
 import dev.mortise.lock.Stakes;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Option;
+import java.lang.System.Logger.Level;
 import java.lang.reflect.Method;
 import java.time.Duration;
 import java.util.Arrays;
@@ -14,10 +16,14 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.core.env.Environment;
 import org.springframework.transaction.annotation.AnnotationTransactionAttributeSource;
+import org.springframework.transaction.interceptor.NoRollbackRuleAttribute;
+import org.springframework.transaction.interceptor.RuleBasedTransactionAttribute;
 import org.springframework.transaction.interceptor.TransactionAttribute;
 import org.springframework.util.ClassUtils;
 
@@ -57,6 +63,7 @@ final class LockedMethod {
     private final Duration interval;
     private final Duration patience;
     private final @Nullable TransactionAttribute transaction;
+    private final Set<String> warnings = ConcurrentHashMap.newKeySet();
 
     /** Throws {@link IllegalArgumentException} if the annotation cannot work. */
     LockedMethod(Method method, Class<?> target, Locked locked, Environment environment, BeanFactory beans) {
@@ -72,7 +79,7 @@ final class LockedMethod {
                 .orElse(Duration.ZERO);
         patience = duration("patience", locked.patience(), environment)
                 .orElse(skipsIfBusy() ? Duration.ZERO : DEFAULT_PATIENCE);
-        transaction = locked.fenced()
+        transaction = locked.fenced() || kind.recordsSuccess()
                 ? new AnnotationTransactionAttributeSource(false).getTransactionAttribute(method, target)
                 : null;
         validate();
@@ -120,6 +127,11 @@ final class LockedMethod {
                 "onceFor would skip calls with other arguments too; give a key, such as the event's id");
         require(locked.permits() >= 0 && locked.permits() <= MOST_PERMITS, "permits must be 1 to " + MOST_PERMITS);
         require(locked.stakes().length < 2, "give only one value for stakes");
+        require(
+                !kind.recordsSuccess()
+                        || transaction == null
+                        || transaction.getPropagationBehavior() != PROPAGATION_MANDATORY,
+                "it would count as done before its caller's transaction commits; use propagation REQUIRES_NEW");
         if (locked.fenced()) {
             require(kind != Kind.PERMITS, "the holders of permits work at the same time, so they cannot be fenced");
             require(
@@ -166,9 +178,19 @@ final class LockedMethod {
         return Arrays.stream(locked.stakes()).findFirst();
     }
 
-    /** Whether all calls belong to one job, whose name is the annotation's. */
-    boolean isSingleJob() {
-        return key == null && (kind == Kind.AT_MOST_EVERY || kind == Kind.UNTIL_DONE);
+    boolean isJob() {
+        return kind == Kind.AT_MOST_EVERY || kind == Kind.UNTIL_DONE;
+    }
+
+    boolean hasKey() {
+        return key != null;
+    }
+
+    /** Whether {@code noRollbackFor} names this failure. */
+    boolean asksToCommitAfter(Throwable failure) {
+        return transaction instanceof RuleBasedTransactionAttribute rules
+                && rules.getRollbackRules().stream()
+                        .anyMatch(rule -> rule instanceof NoRollbackRuleAttribute && rule.getDepth(failure) >= 0);
     }
 
     boolean isFenced() {
@@ -181,7 +203,7 @@ final class LockedMethod {
     }
 
     boolean skipsIfBusy() {
-        return locked.ifBusy() == Locked.IfBusy.SKIP || kind == Kind.AT_MOST_EVERY || kind == Kind.UNTIL_DONE;
+        return locked.ifBusy() == Locked.IfBusy.SKIP || isJob();
     }
 
     boolean returnsStage() {
@@ -222,6 +244,13 @@ final class LockedMethod {
             return names;
         } catch (IllegalArgumentException e) {
             throw new IllegalArgumentException(this + ": " + e.getMessage(), e);
+        }
+    }
+
+    /** Logs the risk, unless it was logged for this method before. */
+    void warnOnce(String risk) {
+        if (warnings.add(risk)) {
+            System.getLogger("dev.mortise.lock.spring").log(Level.WARNING, this + " " + risk);
         }
     }
 

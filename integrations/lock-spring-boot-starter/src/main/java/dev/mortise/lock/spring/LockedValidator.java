@@ -63,9 +63,6 @@ final class LockedValidator implements BeanPostProcessor, SmartInitializingSingl
                     requireProxy(locked, bean, name);
                 }
                 LockClient unused = beans.getBean(Stores.class).clientOf(locked);
-                if (locked.isSingleJob()) {
-                    beans.getBeanProvider(JobMeters.class).ifAvailable(meters -> meters.expect(locked.name()));
-                }
                 if (locked.isFenced()) {
                     beans.getBean(Fences.class).prepareAtStartUp(locked);
                 }

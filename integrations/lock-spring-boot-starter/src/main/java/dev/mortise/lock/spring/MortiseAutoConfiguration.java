@@ -116,7 +116,13 @@ public final class MortiseAutoConfiguration {
 
         @Bean
         JobMeters mortiseJobMeters(ObjectProvider<LockMetrics> metrics) {
-            return job -> metrics.forEach(each -> each.expectJob(job));
+            return job -> metrics.forEach(each -> {
+                if (job.hasKey()) {
+                    each.groupJobs(job.name());
+                } else {
+                    each.expectJob(job.name());
+                }
+            });
         }
 
         /** Gives the meters to the application's own clients too. */

@@ -31,6 +31,7 @@ final class MortiseProperties {
             "stakes",
             "stores",
             "fail-fast",
+            "stale-entities",
             "test-mode");
     private static final List<String> OF_A_STORE = NAMES.subList(0, 6);
 
@@ -137,6 +138,19 @@ final class MortiseProperties {
             throw new MortiseConfigurationException(
                     "mortise.stakes has an unknown value", "Set it to low, medium or high.", null);
         }
+    }
+
+    StaleEntities.Mode staleEntities() {
+        return switch (text("mortise.stale-entities").toLowerCase(Locale.ROOT)) {
+            case "" -> StaleEntities.Mode.UNSET;
+            case "refresh" -> StaleEntities.Mode.REFRESH;
+            case "fail" -> StaleEntities.Mode.FAIL;
+            // YAML reads off as false.
+            case "off", "false" -> StaleEntities.Mode.OFF;
+            default ->
+                throw new MortiseConfigurationException(
+                        "mortise.stale-entities has an unknown value", "Set it to refresh, fail or off.", null);
+        };
     }
 
     boolean failFast() {

@@ -8,6 +8,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
+import java.util.function.Supplier;
 import java.util.stream.BaseStream;
 import java.util.stream.DoubleStream;
 import java.util.stream.IntStream;
@@ -64,10 +65,11 @@ final class Results {
     }
 
     /** A new future, because cancelling a dependent stage would skip the release. */
-    static CompletableFuture<@Nullable Object> releasedAfter(CompletionStage<?> stage, CallLocks locks) {
+    static CompletableFuture<@Nullable Object> releasedAfter(
+            CompletionStage<?> stage, Supplier<Optional<LeaseLostException>> release) {
         CompletableFuture<@Nullable Object> released = new CompletableFuture<>();
         stage.whenComplete((value, failure) -> {
-            Optional<LeaseLostException> lost = locks.done();
+            Optional<LeaseLostException> lost = release.get();
             if (failure != null) {
                 lost.ifPresent(failure::addSuppressed);
                 released.completeExceptionally(failure);

@@ -1,91 +1,109 @@
 package dev.mortise.lock.spring;
 
 import jakarta.persistence.EntityManager;
-import jakarta.persistence.FlushModeType;
-import java.lang.System.Logger.Level;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
-import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
-import org.hibernate.Session;
-import org.hibernate.engine.spi.EntityKey;
+import java.util.Map;
+import java.util.stream.Collectors;
+import org.hibernate.engine.spi.EntityEntry;
+import org.hibernate.engine.spi.SessionImplementor;
+import org.hibernate.engine.spi.Status;
+import org.springframework.dao.OptimisticLockingFailureException;
 import org.springframework.orm.jpa.EntityManagerHolder;
-import org.springframework.util.ClassUtils;
 
 /**
- * Keeps a {@link Locked} method from working on entities that were read before its lock was taken. With open-in-view, one
- * persistence context serves a whole request, and returns them from its cache. Thread-safe.
+ * Brings the entities that were read before a lock up to date. With open-in-view, one persistence context serves a whole
+ * request, and returns them from its cache. The caller still uses them, so whatever has not changed is left alone.
  */
 final class StaleEntities {
-    private static final ClassLoader LOADER = StaleEntities.class.getClassLoader();
-    private static final boolean HAS_JPA = ClassUtils.isPresent("jakarta.persistence.EntityManager", LOADER)
-            && ClassUtils.isPresent("org.springframework.orm.jpa.EntityManagerHolder", LOADER);
-    private static final boolean HAS_HIBERNATE = ClassUtils.isPresent("org.hibernate.Session", LOADER);
-    /** Each costs two statements. */
-    private static final int MOST_ENTITIES = 50;
-
-    private final Set<LockedMethod> warned = ConcurrentHashMap.newKeySet();
-
-    /** Reads the entities again where that loses nothing, and otherwise warns. */
-    void refresh(LockedMethod method, Transactions.Snapshot before, boolean inOuterTransaction) {
-        if (!HAS_JPA || before.resources().isEmpty()) {
-            return;
-        }
-        for (Object resource : Transactions.Snapshot.bound()) {
-            if (before.resources().contains(resource) && resource instanceof EntityManagerHolder holder) {
-                Optional<String> obstacle = HAS_HIBERNATE
-                        ? Hibernate.refresh(holder.getEntityManager(), inOuterTransaction)
-                        : Optional.of("the JPA provider is not Hibernate");
-                if (obstacle.isPresent() && warned.add(method)) {
-                    System.getLogger("dev.mortise.lock.spring")
-                            .log(
-                                    Level.WARNING,
-                                    method
-                                            + " can get stale entities that were read before its lock, and lose updates. They are"
-                                            + " not read again, because " + obstacle.get()
-                                            + ". Set spring.jpa.open-in-view=false,"
-                                            + " and call the method outside a transaction or before the first read");
-                }
-            }
-        }
+    /** The values of {@code mortise.stale-entities}. */
+    enum Mode {
+        UNSET,
+        REFRESH,
+        FAIL,
+        OFF
     }
 
-    private static final class Hibernate {
-        /** Refreshes instead of clearing, because the caller and its view may still use the entities. */
-        static Optional<String> refresh(EntityManager entities, boolean inOuterTransaction) {
-            if (!(entities.getDelegate() instanceof Session session)) {
-                return Optional.of("the JPA provider is not Hibernate");
+    /** Every locked call reads them all. */
+    private static final int MOST_ENTITIES = 500;
+
+    /** A refresh can defeat a check by {@code @Version}, so it stays within the limit that applications rely on. */
+    private static final int MOST_WITH_VERSIONS = 50;
+
+    private StaleEntities() {}
+
+    /** Returns false if the provider is not Hibernate. */
+    static boolean refresh(LockedMethod method, EntityManagerHolder holder, Mode mode, boolean joins) {
+        EntityManager manager = holder.getEntityManager();
+        if (!(manager.getDelegate() instanceof SessionImplementor session)) {
+            return false;
+        }
+        if (session.getPersistenceContext().getNumberOfManagedEntities() > MOST_ENTITIES) {
+            StaleReads.warn(method, "there are more than " + MOST_ENTITIES);
+            return true;
+        }
+        List<CachedEntity> all = new ArrayList<>();
+        boolean unsaved = false;
+        for (Map.Entry<Object, EntityEntry> each :
+                session.getPersistenceContext().reentrantSafeEntityEntries()) {
+            EntityEntry entry = each.getValue();
+            if (entry.isExistsInDatabase()
+                    && (entry.getStatus() == Status.MANAGED || entry.getStatus() == Status.READ_ONLY)) {
+                all.add(new CachedEntity(session, each.getKey(), entry));
+            } else {
+                unsaved = true;
             }
-            int count = session.getStatistics().getEntityCount();
-            if (count == 0) {
-                return Optional.empty();
+        }
+        all.stream()
+                .collect(Collectors.groupingBy(CachedEntity::persister))
+                .values()
+                .forEach(ofOneType -> EntityRows.read(method, session, ofOneType));
+        List<CachedEntity> changed =
+                all.stream().filter(CachedEntity::hasChanged).toList();
+        if (changed.isEmpty()) {
+            return true;
+        }
+        for (CachedEntity entity : changed) {
+            if (mode == Mode.FAIL || entity.conflicts()) {
+                throw new OptimisticLockingFailureException(
+                        method + ": " + entity + " was read before the lock, and has"
+                                + " changed in the database since; repeat the request, or read the entity inside the method");
             }
-            if (inOuterTransaction) {
-                return Optional.of("the caller's transaction may read from an old snapshot");
-            }
-            if (count > MOST_ENTITIES || session.isDirty()) {
-                return Optional.of(
-                        count > MOST_ENTITIES ? "there are more than " + MOST_ENTITIES : "some have unsaved changes");
-            }
-            // Deleted rows come first, because a refresh that cascades to one would mark the transaction for rollback.
-            List<Object> existing = new ArrayList<>();
-            for (Object each : List.copyOf(session.getStatistics().getEntityKeys())) {
-                EntityKey key = (EntityKey) each;
-                Object entity = session.getReference(key.getEntityName(), key.getIdentifier());
-                long rows = entities.createQuery(
-                                "select count(*) from " + key.getEntityName() + " e where id(e) = ?1", Long.class)
-                        .setFlushMode(FlushModeType.COMMIT)
-                        .setParameter(1, key.getIdentifier())
-                        .getSingleResult();
-                if (rows == 0) {
-                    entities.detach(entity);
+        }
+        // Hibernate's refresh cascades, and discards unsaved changes.
+        boolean mayReload = !joins && !unsaved && all.stream().noneMatch(CachedEntity::isDirty);
+        List<CachedEntity> reloads = new ArrayList<>();
+        for (CachedEntity entity : changed) {
+            if (entity.isDeleted()) {
+                entity.detach(holder);
+            } else if (entity.hasNewVersion() && !(mayReload && all.size() <= MOST_WITH_VERSIONS)) {
+                method.warnOnce(
+                        "can read stale entities with @Version, whose update then fails. Set"
+                                + " spring.jpa.open-in-view=false, and call the method outside a transaction or before the first read");
+            } else {
+                if (entity.hasNewVersion() && mode == Mode.UNSET) {
+                    method.warnOnce(
+                            "has refreshed an entity with @Version, so the version no longer guards what the caller"
+                                    + " checked before the lock. Move that check into the method and set"
+                                    + " mortise.stale-entities=refresh, or set it to fail");
+                }
+                if (mayReload && entity.prefersReload()) {
+                    reloads.add(entity);
                 } else {
-                    existing.add(entity);
+                    entity.update();
+                    if (entity.hasChangedCollection()) {
+                        StaleReads.warn(
+                                method,
+                                joins
+                                        ? "a collection has changed during the caller's transaction"
+                                        : "a collection has changed, and some entities have unsaved changes");
+                    }
                 }
             }
-            existing.stream().filter(entities::contains).forEach(entities::refresh);
-            return Optional.empty();
         }
+        reloads.forEach(CachedEntity::dropDetachedElements);
+        reloads.forEach(CachedEntity::reload);
+        all.forEach(entity -> entity.watchReplacedValues(holder));
+        return true;
     }
 }

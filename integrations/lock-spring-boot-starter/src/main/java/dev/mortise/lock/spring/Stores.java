@@ -24,9 +24,33 @@ final class Stores {
         LockClient client = chosen.get(method);
         if (client == null) {
             client = choose(method); // Outside the monitor, because it may create beans.
+            if (!Mocks.isMock(client)) {
+                requireSupport(method, client);
+            }
+            if (method.isJob()) {
+                beans.getBeanProvider(JobMeters.class).ifAvailable(meters -> meters.expect(method));
+            }
             record(method, client);
         }
         return client;
+    }
+
+    /** Creating a recipe validates it, without a request. */
+    private static void requireSupport(LockedMethod method, LockClient client) {
+        try {
+            Object unused = switch (method.kind()) {
+                case ONCE -> client.once(method.name(), method.interval());
+                case READ, WRITE -> client.shared(method.name());
+                case PERMITS -> client.permits(method.name(), method.permits());
+                default -> client;
+            };
+            LockedMethod.require(
+                    !method.isJob() || client.guarantees().marks(),
+                    "the store of " + client + " keeps no marks for jobs");
+        } catch (IllegalArgumentException | IllegalStateException e) {
+            throw new MortiseConfigurationException(
+                    method + " cannot work: " + e.getMessage(), "Correct the annotation, or use another store.", e);
+        }
     }
 
     /** The weakest store that is strong enough. Of equal ones, the default store comes first, and then the first name. */

@@ -1,121 +1,238 @@
 package dev.mortise.lock.spring;
 
+import static dev.mortise.lock.spring.Calls.Lock.FENCED;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.mortise.lock.spring.Calls.Lock;
 import dev.mortise.lock.spring.jpa.Account;
+import dev.mortise.lock.spring.jpa.Basket;
+import dev.mortise.lock.spring.jpa.Basket.Item;
+import dev.mortise.lock.spring.jpa.Basket.Stock;
+import dev.mortise.lock.spring.jpa.Basket.Wallet;
 import jakarta.persistence.EntityManager;
 import jakarta.persistence.EntityManagerFactory;
-import jakarta.persistence.PersistenceContext;
-import javax.sql.DataSource;
+import java.time.Instant;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import org.hibernate.Hibernate;
+import org.hibernate.SessionFactory;
+import org.hibernate.stat.Statistics;
 import org.junit.jupiter.api.Test;
-import org.springframework.boot.autoconfigure.domain.EntityScan;
-import org.springframework.boot.autoconfigure.jdbc.DataSourceAutoConfiguration;
-import org.springframework.boot.autoconfigure.orm.jpa.HibernateJpaAutoConfiguration;
-import org.springframework.boot.autoconfigure.transaction.TransactionAutoConfiguration;
-import org.springframework.context.annotation.Configuration;
-import org.springframework.jdbc.core.JdbcTemplate;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.dao.ConcurrencyFailureException;
 import org.springframework.mock.web.MockHttpServletRequest;
+import org.springframework.orm.jpa.SharedEntityManagerCreator;
 import org.springframework.orm.jpa.support.OpenEntityManagerInViewInterceptor;
-import org.springframework.transaction.annotation.Transactional;
-import org.springframework.transaction.support.TransactionTemplate;
 import org.springframework.web.context.request.ServletWebRequest;
 import org.springframework.web.context.request.WebRequest;
 
-/** A request that has read an entity before it takes the lock, with Spring's interceptor for open-in-view. */
-class OpenInViewTest extends Fixture {
-    static class Bank {
-        @PersistenceContext
-        private EntityManager entities;
+/** Requests that have read entities before they take the lock, with Spring's interceptor for open-in-view. */
+class OpenInViewTest extends Applications {
+    private Calls calls;
+    private EntityManagerFactory factory;
+    private EntityManager entities;
 
-        public Account find(String name) {
-            return entities.find(Account.class, name);
-        }
-
-        @Locked(name = "account", key = "#name", fenced = true)
-        @Transactional
-        public void deposit(String name) {
-            find(name).add(1);
-        }
+    private void open(String... properties) {
+        calls = start(Calls.class, properties);
+        factory = context.getBean(EntityManagerFactory.class);
+        entities = SharedEntityManagerCreator.createSharedEntityManager(factory);
+        reset();
     }
 
-    @Configuration(proxyBeanMethods = false)
-    @EntityScan(basePackageClasses = Account.class)
-    static class Entities {}
-
-    private Bank bank;
-    private JdbcTemplate otherInstance;
-    private TransactionTemplate transaction;
+    private void reset() {
+        for (String table : List.of(
+                "item", "basket_tags", "basket_steps", "basket_counts", "basket", "account", "wallet", "stock")) {
+            jdbc.update("DELETE FROM " + table);
+        }
+        jdbc.update("INSERT INTO account (name, balance) VALUES ('a', 0), ('b', 0)");
+        jdbc.update("INSERT INTO wallet (id, version, funds) VALUES (1, 0, 100)");
+        jdbc.update("INSERT INTO stock (shop, product, units, remark) VALUES (1, 2, 0, '')");
+        transaction.executeWithoutResult(status -> {
+            Basket basket = new Basket();
+            basket.payer = entities.find(Account.class, "a");
+            basket.tags.addAll(List.of("x", "y"));
+            basket.steps.addAll(List.of("first", "second"));
+            basket.counts.putAll(Map.of("x", 1));
+            for (int i = 0; i < 40; i++) {
+                basket.items.add(new Item());
+                basket.items.get(i).id = i;
+            }
+            entities.persist(basket);
+        });
+    }
 
     private void inRequest(Runnable controller) {
-        application(
-                        DataSourceAutoConfiguration.class,
-                        HibernateJpaAutoConfiguration.class,
-                        TransactionAutoConfiguration.class)
-                .withUserConfiguration(Entities.class)
-                .withBean(Bank.class)
-                .run(context -> {
-                    bank = context.getBean(Bank.class);
-                    otherInstance = new JdbcTemplate(context.getBean(DataSource.class));
-                    transaction = context.getBean(TransactionTemplate.class);
-                    otherInstance.update("INSERT INTO account (name, balance) VALUES ('a', 0), ('b', 0)");
-                    OpenEntityManagerInViewInterceptor view = new OpenEntityManagerInViewInterceptor();
-                    view.setEntityManagerFactory(context.getBean(EntityManagerFactory.class));
-                    WebRequest request = new ServletWebRequest(new MockHttpServletRequest());
-                    view.preHandle(request);
-                    try {
-                        controller.run();
-                    } finally {
-                        view.afterCompletion(request, null);
-                    }
-                });
+        OpenEntityManagerInViewInterceptor view = new OpenEntityManagerInViewInterceptor();
+        view.setEntityManagerFactory(factory);
+        WebRequest request = new ServletWebRequest(new MockHttpServletRequest());
+        view.preHandle(request);
+        try {
+            controller.run();
+        } finally {
+            view.afterCompletion(request, null);
+        }
     }
 
-    private long balance(String name) {
-        return otherInstance.queryForObject("SELECT balance FROM account WHERE name = ?", Long.class, name);
+    private void elsewhere(String sql) {
+        assertThat(CompletableFuture.supplyAsync(() -> jdbc.update(sql)).join()).isPositive();
+    }
+
+    private Basket basket() {
+        return entities.find(Basket.class, 0L);
+    }
+
+    private void save() {
+        transaction.executeWithoutResult(status -> {});
+    }
+
+    private void deposit() {
+        long unused = FENCED.call(calls, "a", () -> ++basket().total);
     }
 
     @Test
-    void anEntityThatWasReadBeforeTheLockIsReadAgain() {
+    void withoutContentionARequestHasTheSameResult() {
+        open();
+        for (Lock lock : Lock.values()) {
+            reset();
+            inRequest(() -> {
+                Basket basket = basket();
+                List<Item> items = basket.items;
+                Basket.Address address = basket.address;
+                assertThat(items.size() + basket.steps.size() + basket.counts.size())
+                        .isEqualTo(43);
+                // The database rounds this, so the row differs from the entity.
+                basket.touched = Instant.ofEpochSecond(1, 123_456_789);
+                save();
+                var lazy = basket.tags;
+                assertThat(lock.call(calls, "a", () -> lazy.size())).isEqualTo(2);
+                basket.note = "unsaved";
+                assertThat(lock.call(calls, "a", () -> ++basket().total)).isOne();
+                assertThat(Hibernate.isInitialized(basket.payer)).isFalse();
+                items.clear();
+                address.city = "Oslo";
+                save();
+            });
+            assertThat(number("SELECT count(*) FROM item")).as("%s", lock).isZero();
+            assertThat(number("SELECT total FROM basket WHERE note = 'unsaved' AND city = 'Oslo'"))
+                    .isOne();
+        }
+        assertThat(log.containing("stale entities")).isEmpty();
+    }
+
+    @Test
+    void aCallCostsOneQueryForEachTypeAndLoadedCollection() {
+        open("spring.jpa.properties.hibernate.generate_statistics=true");
+        Statistics statistics = factory.unwrap(SessionFactory.class).getStatistics();
+        statistics.clear();
+        inRequest(() -> basket().items.forEach(item -> FENCED.call(calls, "a", () -> ++item.price)));
+        assertThat(number("SELECT sum(price) FROM item")).isEqualTo(40);
+        assertThat(statistics.getPrepareStatementCount()).isEqualTo(42 + 40 * 3);
+    }
+
+    @Test
+    void aChangedEntityIsRefreshedAndADeletedOneIsDetached() {
+        open();
         inRequest(() -> {
-            Account before = bank.find("a");
-            assertThat(bank.find("b")).isNotNull();
-            otherInstance.update("UPDATE account SET balance = 100 WHERE name = 'a'");
-            otherInstance.update("DELETE FROM account WHERE name = 'b'");
+            Account a = entities.find(Account.class, "a");
+            Account b = entities.find(Account.class, "b");
+            Stock stock = entities.find(Stock.class, new Stock.Key(1, 2));
+            elsewhere("UPDATE account SET balance = 100 WHERE name = 'a'");
+            elsewhere("UPDATE stock SET units = 5");
+            elsewhere("DELETE FROM account WHERE name = 'b'");
+            assertThat(FENCED.call(calls, "a", () -> a.balance() + stock.units)).isEqualTo(105);
+            assertThat(entities.find(Account.class, "a")).isSameAs(a);
+            assertThat(entities.find(Account.class, "b")).isNull();
+            b.add(1);
+            assertThatThrownBy(this::save).isInstanceOf(ConcurrencyFailureException.class);
+        });
+        assertThat(log.containing("stale entities")).singleElement().asString().contains("withoutEquals");
+    }
 
-            bank.deposit("a");
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void anotherHoldersChangeKeepsTheCallersChangesAndCollections(boolean joins) {
+        open();
+        Runnable controller = () -> {
+            Basket basket = basket();
+            List<Item> items = basket.items;
+            assertThat(items).hasSize(40);
+            basket.note = "unsaved";
+            elsewhere("UPDATE basket SET total = 100, payer_name = 'b', city = 'Oslo'");
+            deposit();
+            items.clear();
+            save();
+        };
+        inRequest(joins ? () -> transaction.executeWithoutResult(status -> controller.run()) : controller);
+        assertThat(number("SELECT total FROM basket WHERE note = 'unsaved' AND payer_name = 'b' AND city = 'Oslo'"))
+                .isEqualTo(101);
+        assertThat(number("SELECT count(*) FROM item")).isZero();
+        assertThat(log.containing("stale entities")).isEmpty();
+    }
 
-            assertThat(balance("a")).isEqualTo(101);
-            assertThat(bank.find("a")).isSameAs(before);
-            assertThat(bank.find("b")).isNull();
-            assertThat(log.containing("open-in-view")).isEmpty();
+    @Test
+    void twoChangesOfOnePropertyAreAConflict() {
+        open();
+        inRequest(() -> {
+            basket().total += 5;
+            elsewhere("UPDATE basket SET total = 100");
+            assertThatThrownBy(this::deposit).isInstanceOf(ConcurrencyFailureException.class);
+        });
+        assertThat(number("SELECT total FROM basket")).isEqualTo(100);
+    }
+
+    @Test
+    void aChangedCollectionIsReadAgainAndAChangeToTheOldOneFails() {
+        open();
+        for (String change : List.of(
+                "INSERT INTO item (id, price, basket_id) VALUES (99, 0, 0)",
+                "DELETE FROM item WHERE id = 7",
+                "UPDATE basket_tags SET tags = 'z' WHERE tags = 'x'",
+                "UPDATE basket_steps SET steps = CASE steps WHEN 'first' THEN 'second' ELSE 'first' END",
+                "UPDATE basket_counts SET counts_key = 'y'")) {
+            reset();
+            inRequest(() -> {
+                List<Item> old = basket().items;
+                String before = contents();
+                elsewhere(change);
+                assertThat(FENCED.call(calls, "a", this::contents)).as(change).isNotEqualTo(before);
+                save();
+                old.clear();
+                assertThatThrownBy(this::save).hasMessageContaining("Basket.items");
+            });
+        }
+    }
+
+    private String contents() {
+        Basket basket = basket();
+        return basket.items.size() + " " + basket.tags + basket.steps + basket.counts;
+    }
+
+    private void checkFundsAndWithdraw() {
+        inRequest(() -> {
+            assertThat(entities.find(Wallet.class, 1L).funds).isEqualTo(100);
+            elsewhere("UPDATE wallet SET funds = 0, version = 1");
+            long unused = FENCED.call(calls, "a", () -> entities.find(Wallet.class, 1L).funds -= 100);
         });
     }
 
     @Test
-    void unsavedChangesAreKeptAndTheRiskIsLoggedOnce() {
-        inRequest(() -> {
-            for (int i = 0; i < 2; i++) {
-                bank.find("b").add(5);
-                bank.deposit("a");
-            }
-            assertThat(balance("b")).isEqualTo(10);
-            assertThat(log.containing("open-in-view=false"))
-                    .singleElement()
-                    .asString()
-                    .contains("Bank.deposit", "unsaved changes");
-        });
+    void refreshingAVersionIsLoggedOnce() {
+        open();
+        checkFundsAndWithdraw();
+        reset();
+        checkFundsAndWithdraw();
+        assertThat(number("SELECT version FROM wallet")).isEqualTo(2);
+        assertThat(log.containing("@Version")).singleElement().asString().contains("mortise.stale-entities");
     }
 
-    @Test
-    void aReadInTheCallersTransactionIsLogged() {
-        inRequest(() -> transaction.executeWithoutResult(status -> {
-            bank.deposit("a");
-            assertThat(log.containing("open-in-view")).isEmpty();
-            bank.deposit("b");
-            assertThat(log.containing("open-in-view"))
-                    .singleElement()
-                    .asString()
-                    .contains("caller's transaction");
-        }));
+    @ParameterizedTest
+    @ValueSource(strings = {"fail", "OFF"})
+    void thePropertyKeepsAVersionsGuard(String mode) {
+        open("mortise.stale-entities=" + mode);
+        assertThatThrownBy(this::checkFundsAndWithdraw).isInstanceOf(ConcurrencyFailureException.class);
+        assertThat(number("SELECT funds FROM wallet")).isZero();
     }
 }

@@ -2,8 +2,10 @@ package dev.mortise.lock.spring;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.ChangedBackend;
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.spi.LockBackend;
 import jakarta.annotation.PostConstruct;
 import jakarta.annotation.PreDestroy;
 import java.lang.annotation.Retention;
@@ -226,5 +228,22 @@ class WrongAnnotationTest {
                 .withBean(
                         "bean", Initialized.class, Initialized::new, definition -> definition.setInitMethodName("work"))
                 .run(context -> assertThat(context).getFailure().hasMessageContaining("not on its proxy"));
+    }
+
+    static class Event {
+        @Locked(name = "event", onceFor = "1h")
+        public void handle() {}
+    }
+
+    @Test
+    void aRecipeThatTheStoreLacksFailsAtStartUp() {
+        LockBackend withoutHandover = ChangedBackend.declaring(new InMemoryBackend(), features -> features);
+        Fixture.starter()
+                .withBean(
+                        LockClient.class,
+                        () -> LockClient.builder(withoutHandover).build())
+                .withBean(Event.class)
+                .run(context ->
+                        assertThat(context).getFailure().hasMessageContainingAll("Event.handle", "cannot remember"));
     }
 }

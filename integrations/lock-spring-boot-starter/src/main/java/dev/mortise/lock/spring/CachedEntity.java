@@ -1,0 +1,187 @@
+package dev.mortise.lock.spring;
+
+import java.time.temporal.Temporal;
+import java.util.Collection;
+import java.util.Date;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Objects;
+import java.util.stream.IntStream;
+import org.hibernate.collection.spi.PersistentCollection;
+import org.hibernate.engine.spi.EntityEntry;
+import org.hibernate.engine.spi.SessionImplementor;
+import org.hibernate.persister.entity.EntityPersister;
+import org.hibernate.type.CollectionType;
+import org.hibernate.type.Type;
+import org.jspecify.annotations.Nullable;
+import org.springframework.transaction.support.ResourceHolderSupport;
+
+/** An entity of the caller's persistence context, and how its row differs from what was loaded. */
+final class CachedEntity {
+    private final SessionImplementor session;
+    private final Object entity;
+    private final EntityEntry entry;
+    private final EntityPersister persister;
+    private final Type[] types;
+
+    /** The objects that the caller may refer to. */
+    private final @Nullable Object[] values;
+
+    /** The values when they were read. A read-only entity has no record of those. */
+    private final @Nullable Object[] loaded;
+
+    /** The database's values that differ, by the index of their property. */
+    private final Map<Integer, @Nullable Object> newValues = new HashMap<>();
+
+    private boolean deleted;
+    private boolean changedCollection;
+
+    CachedEntity(SessionImplementor session, Object entity, EntityEntry entry) {
+        this.session = session;
+        this.entity = entity;
+        this.entry = entry;
+        persister = entry.getPersister();
+        types = persister.getPropertyTypes();
+        values = persister.getValues(entity);
+        loaded = Objects.requireNonNullElseGet(entry.getLoadedState(), values::clone);
+    }
+
+    EntityPersister persister() {
+        return persister;
+    }
+
+    Object id() {
+        return entry.getId();
+    }
+
+    @Nullable
+    Object loaded(int property) {
+        return loaded[property];
+    }
+
+    void found(int property, @Nullable Object value) {
+        newValues.put(property, value);
+    }
+
+    void foundChangedCollection() {
+        changedCollection = true;
+    }
+
+    void foundDeleted() {
+        deleted = true;
+    }
+
+    boolean isDeleted() {
+        return deleted;
+    }
+
+    boolean hasChangedCollection() {
+        return changedCollection;
+    }
+
+    boolean hasChanged() {
+        return deleted || changedCollection || !newValues.isEmpty();
+    }
+
+    boolean hasNewVersion() {
+        return persister.isVersioned() && newValues.containsKey(versionIndex());
+    }
+
+    private int versionIndex() {
+        return persister.getVersionMapping().getVersionAttribute().getStateArrayPosition();
+    }
+
+    boolean isDirty() {
+        return IntStream.range(0, types.length).anyMatch(this::isDirty);
+    }
+
+    private boolean isDirty(int property) {
+        return differs(property, values[property], loaded[property]);
+    }
+
+    @SuppressWarnings("ReferenceEquality") // Hibernate tracks a collection by its identity.
+    private boolean differs(int property, @Nullable Object now, @Nullable Object before) {
+        if (types[property].isCollectionType()) {
+            return now != before || (now instanceof PersistentCollection<?> collection && collection.isDirty());
+        }
+        return !EntityRows.isSynthetic(persister.getPropertyNames()[property])
+                && EntityRows.isComparable(types[property], before, session)
+                && !types[property].isEqual(now, before, session.getFactory());
+    }
+
+    /** Whether the caller's unsaved change meets another. A time also differs if the database has only rounded it. */
+    boolean conflicts() {
+        return (deleted || hasNewVersion())
+                ? isDirty()
+                : newValues.keySet().stream()
+                        .anyMatch(i -> isDirty(i) && !(loaded[i] instanceof Temporal || loaded[i] instanceof Date));
+    }
+
+    /** Hibernate's refresh also runs {@code @PostLoad}, but replaces every collection. */
+    boolean prefersReload() {
+        return changedCollection || !(persister.hasCollections() || persister.hasCascades());
+    }
+
+    /** A refresh would cascade to the deleted elements of its collections, and fail. */
+    void dropDetachedElements() {
+        for (int i = 0; i < types.length; i++) {
+            if (values[i] instanceof PersistentCollection<?> old
+                    && old.wasInitialized()
+                    && ((CollectionType) types[i])
+                            .getElementType(session.getFactory())
+                            .isEntityType()) {
+                Collection<?> elements = old instanceof Map<?, ?> map ? map.values() : (Collection<?>) old;
+                elements.removeIf(element -> element != null && !session.contains(element));
+                old.clearDirty();
+            }
+        }
+    }
+
+    void reload() {
+        if (session.contains(entity)) {
+            session.refresh(entity);
+        }
+    }
+
+    /** Sets the changed properties, as if they had been loaded so, and keeps the caller's own changes. */
+    void update() {
+        newValues.forEach((property, value) -> {
+            if (!isDirty(property)) {
+                persister.setValue(entity, property, value);
+            }
+            loaded[property] = types[property].deepCopy(value, session.getFactory());
+        });
+        if (hasNewVersion() && entry.getLoadedState() != null) {
+            entry.postUpdate(entity, loaded, Objects.requireNonNull(newValues.get(versionIndex())));
+        }
+    }
+
+    void detach(ResourceHolderSupport holder) {
+        session.detach(entity);
+        @Nullable Object[] before = loaded.clone();
+        LostChanges.watch(holder, toString(), () -> {
+            @Nullable Object[] now = persister.getValues(entity);
+            return IntStream.range(0, types.length).anyMatch(i -> differs(i, now[i], before[i]));
+        });
+    }
+
+    /** The caller may still refer to a collection or another mutable value that the entity no longer has. */
+    @SuppressWarnings("ReferenceEquality")
+    void watchReplacedValues(ResourceHolderSupport holder) {
+        @Nullable Object[] now = persister.getValues(entity);
+        for (int i = 0; i < types.length; i++) {
+            int property = i;
+            Object old = values[i];
+            if (old != null && now[i] != old && (types[i].isCollectionType() || types[i].isMutable())) {
+                Object copy = types[i].deepCopy(old, session.getFactory());
+                LostChanges.watch(
+                        holder, this + "." + persister.getPropertyNames()[i], () -> differs(property, old, copy));
+            }
+        }
+    }
+
+    @Override
+    public String toString() {
+        return persister.getEntityName();
+    }
+}

@@ -1,0 +1,90 @@
+package dev.mortise.lock.spring;
+
+import dev.mortise.lock.LockClient;
+import java.time.Duration;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import org.springframework.beans.factory.DisposableBean;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.boot.context.properties.bind.Binder;
+import org.springframework.context.ApplicationListener;
+import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.event.ContextClosedEvent;
+
+/**
+ * Tracks the running {@link Locked} calls, and closes the clients after every bean that may use them. This must not be a
+ * lifecycle bean: Spring would stop all that depend on it first, whatever their phase.
+ */
+final class RunningCalls implements ApplicationListener<ContextClosedEvent>, DisposableBean {
+    static final String BEAN = "mortiseRunningCalls";
+
+    private final Map<Object, CompletableFuture<Void>> calls = new ConcurrentHashMap<>();
+    private final ConfigurableApplicationContext context;
+
+    RunningCalls(ConfigurableApplicationContext context) {
+        this.context = context;
+    }
+
+    /** Returns the action that ends the call. */
+    Runnable beginCall() {
+        CompletableFuture<Void> call = new CompletableFuture<>();
+        Object id = new Object();
+        calls.put(id, call);
+        return () -> {
+            calls.remove(id);
+            call.complete(null);
+        };
+    }
+
+    /** Completes when the calls that have begun since the last use of this method have ended. */
+    CompletableFuture<Void> drain() {
+        return CompletableFuture.allOf(List.copyOf(calls.keySet()).stream()
+                .map(calls::remove)
+                .filter(Objects::nonNull)
+                .toArray(CompletableFuture<?>[]::new));
+    }
+
+    /** Orders the destruction: the other beans, then this one, then the clients, then what they depend on. */
+    @Override
+    public void onApplicationEvent(ContextClosedEvent event) {
+        if (!event.getApplicationContext().equals(context)) {
+            return;
+        }
+        ConfigurableListableBeanFactory beans = context.getBeanFactory();
+        Set<String> last = new HashSet<>();
+        addWithDependencies(BEAN, last);
+        for (String client : beans.getBeanNamesForType(LockClient.class, false, false)) {
+            addWithDependencies(client, last);
+            beans.registerDependentBean(client, BEAN);
+        }
+        String[] names = beans.getSingletonNames();
+        for (int i = names.length - 1; i >= 0; i--) {
+            if (!last.contains(names[i])) {
+                beans.registerDependentBean(BEAN, names[i]);
+            }
+        }
+    }
+
+    private void addWithDependencies(String name, Set<String> found) {
+        if (found.add(name)) {
+            for (String dependency : context.getBeanFactory().getDependenciesForBean(name)) {
+                addWithDependencies(dependency, found);
+            }
+        }
+    }
+
+    /** An executor of the application's own stops only when it is destroyed, and may have begun further calls. */
+    @Override
+    public void destroy() {
+        Duration limit = Binder.get(context.getEnvironment())
+                .bind("spring.lifecycle.timeout-per-shutdown-phase", Duration.class)
+                .orElseGet(() -> Duration.ofSeconds(30));
+        drain().completeOnTimeout(null, limit.toMillis(), TimeUnit.MILLISECONDS).join();
+    }
+}

@@ -1,0 +1,150 @@
+package dev.mortise.lock.spring;
+
+import static dev.mortise.lock.spring.Calls.Lock.FENCED;
+import static dev.mortise.lock.spring.Calls.Lock.PLAIN;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.jdbc.JdbcFence;
+import dev.mortise.lock.jdbc.ManagedServer;
+import dev.mortise.lock.jdbc.MariaDbServer;
+import dev.mortise.lock.jdbc.PostgresServer;
+import dev.mortise.lock.spring.Calls.Lock;
+import java.sql.Connection;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import org.apache.ibatis.annotations.Select;
+import org.apache.ibatis.annotations.Update;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.AfterParameterizedClassInvocation;
+import org.junit.jupiter.params.BeforeParameterizedClassInvocation;
+import org.junit.jupiter.params.Parameter;
+import org.junit.jupiter.params.ParameterizedClass;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.mybatis.spring.SqlSessionFactoryBean;
+import org.mybatis.spring.SqlSessionTemplate;
+import org.springframework.dao.CannotAcquireLockException;
+
+/** Locked methods in their caller's transaction, with MyBatis, on the databases' default settings. */
+@RealTime
+@ParameterizedClass
+@ValueSource(strings = {"mysql", "postgresql"})
+class JoinTest extends Applications {
+    interface Sales {
+        @Select("SELECT sold FROM sales WHERE id = #{id}")
+        long sold(String id);
+
+        @Update("UPDATE sales SET sold = #{param2} WHERE id = #{param1}")
+        int set(String id, long sold);
+    }
+
+    private static ManagedServer server;
+    private static String url;
+
+    @Parameter
+    private String database;
+
+    private Calls calls;
+    private Sales sales;
+
+    @BeforeParameterizedClassInvocation
+    static void startServer(String database) {
+        if (database.equals("mysql")) {
+            MariaDbServer mySql = MariaDbServer.mySql(Map.of());
+            server = mySql;
+            url = mySql.url("test") + "?user=test";
+        } else {
+            PostgresServer postgres = new PostgresServer();
+            server = postgres;
+            url = postgres.url() + "?user=test";
+        }
+    }
+
+    @AfterParameterizedClassInvocation
+    static void stopServer() {
+        server.close();
+    }
+
+    @BeforeEach
+    void open() throws Exception {
+        server.sql(
+                "DROP TABLE IF EXISTS sales, mortise_fence",
+                "CREATE TABLE sales (id varchar(9) PRIMARY KEY, sold bigint)",
+                "INSERT INTO sales VALUES ('a', 0), ('b', 0)");
+        calls = start(Calls.class, "spring.datasource.url=" + url);
+        SqlSessionFactoryBean factory = new SqlSessionFactoryBean();
+        factory.setDataSource(jdbc.getDataSource());
+        SqlSessionTemplate sessions = new SqlSessionTemplate(factory.getObject());
+        sessions.getConfiguration().addMapper(Sales.class);
+        sales = sessions.getMapper(Sales.class);
+    }
+
+    private int sell(Lock lock, String id) {
+        return lock.call(calls, id, () -> sales.set(id, sales.sold(id) + 1));
+    }
+
+    private int checkout(Lock lock) {
+        return transaction.execute(status -> sales.sold("a") < 0 ? 0 : sell(lock, "a") * sell(lock, "b"));
+    }
+
+    @Test
+    void withoutContentionEveryJoinCounts() {
+        assertThat(checkout(Lock.NONE) + checkout(FENCED) + checkout(FENCED)).isEqualTo(3);
+        assertThat(log.containing("READ COMMITTED")).isEmpty();
+        assertThat(checkout(PLAIN) + checkout(PLAIN)).isEqualTo(2);
+        assertThat(number("SELECT sum(sold) FROM sales")).isEqualTo(10);
+        assertThat(log.containing("READ COMMITTED")).hasSize(database.equals("mysql") ? 1 : 0);
+    }
+
+    @Test
+    void everyAcknowledgedCheckoutCounts() throws Exception {
+        Callable<Integer> checkout = () -> {
+            try {
+                return checkout(FENCED);
+            } catch (CannotAcquireLockException e) {
+                assertThat(database).isEqualTo("mysql");
+                assertThat(e).hasMessageContaining("READ COMMITTED");
+                return 0;
+            }
+        };
+        ExecutorService threads = Executors.newFixedThreadPool(8);
+        AutoCloseable unused = own(threads::shutdownNow);
+        int acknowledged = 0;
+        for (Future<Integer> each : threads.invokeAll(Collections.nCopies(100, checkout))) {
+            acknowledged += each.get();
+        }
+        assertThat(number("SELECT sum(sold) FROM sales")).isPositive().isEqualTo(2L * acknowledged);
+    }
+
+    @Test
+    void aStaleSnapshotIsAConflictThatNamesItsRemedy() {
+        transaction.setIsolationLevel(Connection.TRANSACTION_REPEATABLE_READ);
+        assertThatThrownBy(() -> transaction.execute(status -> sales.sold("a")
+                        + CompletableFuture.supplyAsync(() -> sell(FENCED, "a")).join()
+                        + sell(FENCED, "a")))
+                .isInstanceOf(CannotAcquireLockException.class)
+                .hasMessageContaining("READ COMMITTED");
+        assertThat(sales.sold("a")).isOne();
+    }
+
+    @Test
+    void aPausedInstanceKeepsACallOnlyForItsPatience() throws Exception {
+        try (Connection paused = jdbc.getDataSource().getConnection()) {
+            paused.setAutoCommit(false);
+            new JdbcFence().check(paused, "call:a", 1);
+            Stopwatch watch = Stopwatch.start();
+            assertThatThrownBy(() -> calls.impatient("a")).isInstanceOf(LockBusyException.class);
+            assertThat(watch.elapsed()).isBetween(Duration.ofSeconds(2), Duration.ofSeconds(30));
+        }
+        assertThat(sell(FENCED, "a")).isOne();
+    }
+}
