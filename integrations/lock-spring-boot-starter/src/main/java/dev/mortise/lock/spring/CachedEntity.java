@@ -1,9 +1,11 @@
 package dev.mortise.lock.spring;
 
 import java.time.temporal.Temporal;
+import java.util.Arrays;
 import java.util.Collection;
 import java.util.Date;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.stream.IntStream;
@@ -83,6 +85,12 @@ final class CachedEntity {
         return deleted || changedCollection || !newValues.isEmpty();
     }
 
+    List<String> changedProperties() {
+        return newValues.keySet().stream()
+                .map(i -> persister.getPropertyNames()[i])
+                .toList();
+    }
+
     boolean hasNewVersion() {
         return persister.isVersioned() && newValues.containsKey(versionIndex());
     }
@@ -114,12 +122,17 @@ final class CachedEntity {
         return (deleted || hasNewVersion())
                 ? isDirty()
                 : newValues.keySet().stream()
-                        .anyMatch(i -> isDirty(i) && !(loaded[i] instanceof Temporal || loaded[i] instanceof Date));
+                        .anyMatch(i -> isDirty(i)
+                                && differs(i, values[i], newValues.get(i))
+                                && !(loaded[i] instanceof Temporal || loaded[i] instanceof Date));
     }
 
-    /** Hibernate's refresh also runs {@code @PostLoad}, but replaces every collection. */
+    /** Hibernate's refresh also runs {@code @PostLoad}, but replaces every collection and mutable value. */
     boolean prefersReload() {
-        return changedCollection || !(persister.hasCollections() || persister.hasCascades());
+        return changedCollection
+                || !(persister.hasCollections()
+                        || persister.hasCascades()
+                        || Arrays.stream(types).anyMatch(Type::isMutable));
     }
 
     /** A refresh would cascade to the deleted elements of its collections, and fail. */

@@ -2,6 +2,8 @@ package dev.mortise.lock.spring;
 
 import jakarta.persistence.EntityManager;
 import jakarta.persistence.FlushModeType;
+import java.math.BigDecimal;
+import java.math.RoundingMode;
 import java.sql.Blob;
 import java.sql.Clob;
 import java.util.ArrayList;
@@ -20,6 +22,7 @@ import org.hibernate.engine.spi.SessionFactoryImplementor;
 import org.hibernate.engine.spi.SessionImplementor;
 import org.hibernate.persister.collection.CollectionPersister;
 import org.hibernate.persister.entity.EntityPersister;
+import org.hibernate.type.BasicType;
 import org.hibernate.type.CollectionType;
 import org.hibernate.type.CompositeType;
 import org.hibernate.type.EntityType;
@@ -48,8 +51,7 @@ final class EntityRows {
         for (int i = 0; i < types.length; i++) {
             int property = i;
             String name = rows.persister.getPropertyNames()[i];
-            // A one-to-one without a column belongs to the other entity.
-            if (isSynthetic(name) || (types[i] instanceof EntityType to && to.isOneToOne())) {
+            if (isSynthetic(name)) {
                 continue;
             }
             if (types[i] instanceof CollectionType type) {
@@ -58,7 +60,8 @@ final class EntityRows {
                     .allMatch(entity -> isComparable(types[property], entity.loaded(property), session))) {
                 columns.add(i);
             } else if (entities.stream().anyMatch(entity -> !isUnfetched(entity.loaded(property)))) {
-                StaleReads.warn(method, entities.get(0) + "." + name + " cannot be compared");
+                StaleReads.warn(
+                        method, entities.get(0) + "." + name + " cannot be compared; a converted class needs equals");
             }
         }
         rows.compareColumns(columns);
@@ -104,8 +107,13 @@ final class EntityRows {
         for (CachedEntity entity : entities) {
             List<Object[]> row = rows.get(key(entity.id()));
             if (row == null) {
-                // A filter can hide a row that exists.
-                if (persister.getDatabaseSnapshot(entity.id(), session) == null) {
+                // A filter or a restriction can hide a row. It counts as deleted if it has also changed.
+                Object[] hidden = persister.getDatabaseSnapshot(entity.id(), session);
+                if (hidden == null
+                        || columns.stream()
+                                .filter(i -> types[i] instanceof BasicType<?>
+                                        && persister.getPropertyUpdateability()[i])
+                                .anyMatch(i -> !isSame(types[i], entity.loaded(i), hidden[i]))) {
                     entity.foundDeleted();
                 }
                 continue;
@@ -116,11 +124,19 @@ final class EntityRows {
                 if (types[i] instanceof EntityType to && value != null) {
                     value = session.getReference(to.getAssociatedEntityName(), value);
                 }
-                if (!types[i].isEqual(entity.loaded(i), value, factory)) {
+                if (!isSame(types[i], entity.loaded(i), value)) {
                     entity.found(i, value);
                 }
             }
         }
+    }
+
+    /** The column may have rounded a number that this session wrote. */
+    private boolean isSame(Type type, @Nullable Object loaded, @Nullable Object stored) {
+        return type.isEqual(loaded, stored, factory)
+                || (loaded instanceof BigDecimal exact
+                        && stored instanceof BigDecimal rounded
+                        && exact.setScale(rounded.scale(), RoundingMode.HALF_UP).equals(rounded));
     }
 
     private void compareCollections(int property, CollectionType type) {

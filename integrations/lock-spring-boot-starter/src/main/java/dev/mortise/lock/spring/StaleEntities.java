@@ -65,9 +65,9 @@ final class StaleEntities {
         }
         for (CachedEntity entity : changed) {
             if (mode == Mode.FAIL || entity.conflicts()) {
-                throw new OptimisticLockingFailureException(
-                        method + ": " + entity + " was read before the lock, and has"
-                                + " changed in the database since; repeat the request, or read the entity inside the method");
+                throw new OptimisticLockingFailureException(method + ": " + entity + entity.changedProperties()
+                        + " was read before the lock, and another holder or a bulk statement has changed it since; repeat the"
+                        + " request, or read the entity inside the method");
             }
         }
         // Hibernate's refresh cascades, and discards unsaved changes.

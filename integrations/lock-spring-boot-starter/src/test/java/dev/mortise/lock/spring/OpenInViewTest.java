@@ -7,11 +7,13 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.mortise.lock.spring.Calls.Lock;
 import dev.mortise.lock.spring.jpa.Account;
 import dev.mortise.lock.spring.jpa.Basket;
+import dev.mortise.lock.spring.jpa.Basket.Coupon;
 import dev.mortise.lock.spring.jpa.Basket.Item;
 import dev.mortise.lock.spring.jpa.Basket.Stock;
 import dev.mortise.lock.spring.jpa.Basket.Wallet;
 import jakarta.persistence.EntityManager;
 import jakarta.persistence.EntityManagerFactory;
+import java.math.BigDecimal;
 import java.time.Instant;
 import java.util.List;
 import java.util.Map;
@@ -203,6 +205,26 @@ class OpenInViewTest extends Applications {
                 assertThatThrownBy(this::save).hasMessageContaining("Basket.items");
             });
         }
+    }
+
+    @Test
+    void roundingIsNoChangeButAnInverseOneToOneAndARestrictionAre() {
+        open();
+        jdbc.update("INSERT INTO coupon (id, used) VALUES (1, false)");
+        inRequest(() -> {
+            Coupon coupon = entities.find(Coupon.class, 1L);
+            coupon.amount = new BigDecimal("1.005");
+            save();
+            coupon.amount = BigDecimal.TEN;
+            elsewhere("INSERT INTO voucher (id, coupon_id) VALUES (7, 1)");
+            assertThat(FENCED.call(calls, "a", () -> coupon.voucher)).isNotNull();
+            assertThat(number("SELECT amount FROM coupon")).isEqualTo(10);
+
+            elsewhere("DELETE FROM voucher");
+            elsewhere("UPDATE coupon SET used = true");
+            assertThat(FENCED.call(calls, "a", () -> entities.find(Coupon.class, 1L)))
+                    .isNull();
+        });
     }
 
     private String contents() {

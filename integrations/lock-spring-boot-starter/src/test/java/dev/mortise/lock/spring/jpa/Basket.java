@@ -13,9 +13,11 @@ import jakarta.persistence.IdClass;
 import jakarta.persistence.JoinColumn;
 import jakarta.persistence.ManyToOne;
 import jakarta.persistence.OneToMany;
+import jakarta.persistence.OneToOne;
 import jakarta.persistence.OrderColumn;
 import jakarta.persistence.Version;
 import java.io.Serializable;
+import java.math.BigDecimal;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -23,6 +25,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import org.hibernate.annotations.SQLRestriction;
 
 /** Has each kind of mapping that the comparison treats differently. */
 @Entity
@@ -63,6 +66,28 @@ public class Basket {
         public long id;
 
         public long price;
+    }
+
+    @Entity(name = "Coupon")
+    @SQLRestriction("used = false")
+    public static class Coupon {
+        @Id
+        public long id;
+
+        public boolean used;
+        public BigDecimal amount;
+
+        @OneToOne(mappedBy = "coupon")
+        public Voucher voucher;
+    }
+
+    @Entity(name = "Voucher")
+    public static class Voucher {
+        @Id
+        public long id;
+
+        @OneToOne
+        public Coupon coupon;
     }
 
     @Entity(name = "Wallet")
