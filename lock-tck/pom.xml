@@ -97,6 +97,48 @@
       </dependencies>
     </profile>
     <profile>
+      <!-- docs/kit.md has the command and the score. -->
+      <id>mutation</id>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.pitest</groupId>
+            <artifactId>pitest-maven</artifactId>
+            <version>1.30.2</version>
+            <dependencies>
+              <dependency>
+                <groupId>org.pitest</groupId>
+                <artifactId>pitest-junit5-plugin</artifactId>
+                <version>1.2.3</version>
+              </dependency>
+            </dependencies>
+            <executions>
+              <execution>
+                <phase>package</phase>
+                <goals>
+                  <goal>mutationCoverage</goal>
+                </goals>
+              </execution>
+            </executions>
+            <configuration>
+              <crossModule>true</crossModule>
+              <targetClasses>dev.mortise.lock.InMemoryBackend*</targetClasses>
+              <targetTests>dev.mortise.lock.tck.MemoryMutants</targetTests>
+              <mutators>STRONGER,REMOVE_CONDITIONALS,NON_VOID_METHOD_CALLS</mutators>
+              <parseSurefireConfig>false</parseSurefireConfig>
+              <parseSurefireArgLine>false</parseSurefireArgLine>
+              <!-- A run mostly waits for leases to expire. -->
+              <threads>8</threads>
+              <mutationUnitSize>4</mutationUnitSize>
+              <timeoutConstant>60000</timeoutConstant>
+              <jvmArgs>-XX:TieredStopAtLevel=1,-XX:+UseSerialGC,-Dmortise.tck.scale=0.3,-Dmortise.tck.idle=0</jvmArgs>
+              <outputFormats>HTML,CSV</outputFormats>
+            </configuration>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <profile>
       <id>only-lock-tck</id>
       <activation>
         <property>
