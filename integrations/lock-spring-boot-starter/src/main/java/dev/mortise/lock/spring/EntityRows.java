@@ -121,10 +121,17 @@ final class EntityRows {
             for (int column = 0; column < columns.size(); column++) {
                 int i = columns.get(column);
                 Object value = row.get(0)[column + 1];
+                Object loaded = entity.loaded(i);
                 if (types[i] instanceof EntityType to && value != null) {
-                    value = session.getReference(to.getAssociatedEntityName(), value);
-                }
-                if (!isSame(types[i], entity.loaded(i), value)) {
+                    // A reference would be a proxy, where the application expects a loaded entity.
+                    EntityPersister target =
+                            factory.getMappingMetamodel().getEntityDescriptor(to.getAssociatedEntityName());
+                    Object id = loaded == null ? null : session.getContextEntityIdentifier(loaded);
+                    if (id == null || !target.getIdentifierType().isEqual(id, value, factory)) {
+                        EntityManager manager = session;
+                        entity.found(i, manager.find(target.getMappedClass(), value));
+                    }
+                } else if (!isSame(types[i], loaded, value)) {
                     entity.found(i, value);
                 }
             }

@@ -217,7 +217,7 @@ class OpenInViewTest extends Applications {
             save();
             coupon.amount = BigDecimal.TEN;
             elsewhere("INSERT INTO voucher (id, coupon_id) VALUES (7, 1)");
-            assertThat(FENCED.call(calls, "a", () -> coupon.voucher)).isNotNull();
+            assertThat(FENCED.call(calls, "a", () -> coupon.voucher.id)).isEqualTo(7);
             assertThat(number("SELECT amount FROM coupon")).isEqualTo(10);
 
             elsewhere("DELETE FROM voucher");
