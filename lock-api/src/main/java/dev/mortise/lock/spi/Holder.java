@@ -6,7 +6,9 @@ import java.util.Objects;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/** The holder of a lock at the time of a read. It is for operators and logs, not for decisions. Immutable. */
+/** The holder of a lock at the time of a read. Reservations, de-duplication and revocation decide by its owner, token
+ * and times, so a backend must report them as stored. An application must not take it for exclusion: the lock can change
+ * hands after the read. Immutable. */
 public final class Holder {
     private final String owner;
     private final long token;

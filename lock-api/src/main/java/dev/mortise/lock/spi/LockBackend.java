@@ -9,8 +9,17 @@ import java.util.Set;
 import java.util.function.Consumer;
 
 /**
- * One client's access to one lock store. Implement {@link #acquire}, {@link #renew}, {@link #release(Claim)},
- * {@link #guarantees} and {@link #close}; the other methods are optional.
+ * One client's access to one lock store.
+ *
+ * <ul>
+ *   <li><b>Five methods are required:</b> {@link #guarantees}, {@link #acquire}, {@link #renew}, {@link #release(Claim)}
+ *       and {@link #close}.
+ *   <li><b>Three features are optional,</b> and declared in the {@link Guarantees}: hand-over ({@link #adopt} and
+ *       {@link #holder}), marks ({@link #advance}) and listing ({@link #holders}).
+ *   <li>{@link #release(Claim, Claim, Consumer)} only saves a request, and {@link #serverVersions} only informs the kit's
+ *       report.
+ *   <li><b>Only a store with sessions</b> or shared leases needs the hooks {@link #detached} and {@link #quarantined}.
+ * </ul>
  *
  * <p>{@link dev.mortise.lock.LockClient} implements deadlines, renewal, local queues, loss notification and cleanup for
  * every store. A backend therefore does not renew by itself, notify holders of a loss, or bind claims to threads. It
@@ -53,6 +62,8 @@ import java.util.function.Consumer;
  * {@code acquire}, or treat a retried request's outcome as unknown.
  */
 public interface LockBackend extends AutoCloseable {
+
+    // Required
 
     /** Returns this store's guarantees. The result is constant, and the call does no I/O. */
     Guarantees guarantees();
@@ -107,21 +118,14 @@ public interface LockBackend extends AutoCloseable {
     boolean release(Claim claim);
 
     /**
-     * As {@link #release(Claim)}, but may also acquire {@code next} without patience, if the store can do both in one
-     * request. {@code next} is the claim of another waiter in this client, for the same name, so the hand-off takes one
-     * round trip. If other clients are waiting, release without acquiring, or they would starve.
-     *
-     * <p>Give the result of the acquire to {@code passed} at most once, on the calling thread, before this method
-     * returns or throws. If {@code passed} is not called, {@code next} must not be in the store or in flight. The
-     * exception is a failure that {@linkplain LockStoreException#mayHaveTakenEffect() may have taken effect}, after
-     * which the client releases {@code next}.
-     *
-     * @return the result of {@link #release(Claim)} for {@code claim}
-     * @throws LockStoreException as {@link #release(Claim)} does for {@code claim}
+     * Closes the connections and stops the threads. Calls that are still waiting throw. Idempotent. It does not release
+     * claims: the client has released those that it knows of, and the others expire. A later call throws
+     * {@link LockStoreException} and has no effect.
      */
-    default boolean release(Claim claim, Claim next, Consumer<Attempt> passed) {
-        return release(claim);
-    }
+    @Override
+    void close();
+
+    // Optional: hand-over
 
     /**
      * Replaces {@code held} with {@code heir} in one atomic step. If the owner and token of {@code held} are live, the
@@ -142,17 +146,19 @@ public interface LockBackend extends AutoCloseable {
     }
 
     /**
-     * Tells the backend that this client will never renew or release the grant, because it has become a ticket. The
-     * backend frees what it keeps locally for the claim, such as a session. The claim must stay in the store for its
-     * lease, ready for {@link #adopt}, and then expire, whatever else this client holds or renews and whether or not it
-     * closes. No holder relies on the claim any more, so it needs no {@linkplain Guarantees#quarantines() quarantine}.
+     * Returns the current holder of the name, or empty if the lock is free. The result can be out of date when it
+     * arrives, but with {@link Guarantees#outlivesClient()} it must reflect every write that was acknowledged before the
+     * call, so do not read a replica or a cache. It has the whole owner id, and a
+     * failed read is an exception. The default implementation always returns empty. Reservations,
+     * de-duplication, fair permits, checking a ticket and revoking a lock need a real one.
      *
-     * <p>The client calls this once, directly after a confirmed {@code renew} or {@code adopt}, and only if the backend
-     * declares {@link Guarantees#outlivesClient()}.
-     *
-     * @throws LockStoreException if the claim could not be left in that state; the client then releases it
+     * @throws LockStoreException if the store did not respond
      */
-    default void detached(Grant grant) {}
+    default Optional<Holder> holder(String name) {
+        return Optional.empty();
+    }
+
+    // Optional: marks
 
     /**
      * Compares and sets the <em>mark</em> of a name in one atomic step: if the mark is at most {@code from}, it becomes
@@ -177,6 +183,8 @@ public interface LockBackend extends AutoCloseable {
                 "marks are not supported by " + getClass().getName());
     }
 
+    // Optional: listing
+
     /**
      * Returns the held locks whose names start with {@code prefix}, keyed by name and in any order. The result is for
      * operators and logs, and need not be an atomic snapshot. If it has fewer than {@code limit} entries, it includes
@@ -195,27 +203,23 @@ public interface LockBackend extends AutoCloseable {
                 "listing is not supported by " + getClass().getName());
     }
 
-    /**
-     * Returns the current holder of the name, or empty if the lock is free. The result can be out of date when it
-     * arrives, but with {@link Guarantees#outlivesClient()} it must reflect every write that was acknowledged before the
-     * call, so do not read a replica or a cache. The default implementation always returns empty. Reservations,
-     * de-duplication, fair permits, checking a ticket and revoking a lock need a real one.
-     *
-     * @throws LockStoreException if the store did not respond
-     */
-    default Optional<Holder> holder(String name) {
-        return Optional.empty();
-    }
+    // Optional: speed and reports
 
     /**
-     * Returns the {@linkplain Holder#quarantined former holder} if the name is in {@linkplain Guarantees#quarantines()
-     * quarantine}, so that an operator is not told that it is free. The client calls this only after {@link #holder}
-     * has returned empty, and only if the backend declares a quarantine.
+     * As {@link #release(Claim)}, but may also acquire {@code next} without patience, if the store can do both in one
+     * request. {@code next} is the claim of another waiter in this client, for the same name, so the hand-off takes one
+     * round trip. If other clients are waiting, release without acquiring, or they would starve.
      *
-     * @throws LockStoreException if the store did not respond
+     * <p>Give the result of the acquire to {@code passed} at most once, on the calling thread, before this method
+     * returns or throws. If {@code passed} is not called, {@code next} must not be in the store or in flight. The
+     * exception is a failure that {@linkplain LockStoreException#mayHaveTakenEffect() may have taken effect}, after
+     * which the client releases {@code next}.
+     *
+     * @return the result of {@link #release(Claim)} for {@code claim}
+     * @throws LockStoreException as {@link #release(Claim)} does for {@code claim}
      */
-    default Optional<Holder> quarantined(String name) {
-        return Optional.empty();
+    default boolean release(Claim claim, Claim next, Consumer<Attempt> passed) {
+        return release(claim);
     }
 
     /**
@@ -228,11 +232,29 @@ public interface LockBackend extends AutoCloseable {
         return Set.of();
     }
 
+    // Hooks for stores with sessions
+
     /**
-     * Closes the connections and stops the threads. Calls that are still waiting throw. Idempotent. It does not release
-     * claims: the client has released those that it knows of, and the others expire. A later call throws
-     * {@link LockStoreException} and has no effect.
+     * Tells the backend that this client will never renew or release the grant, because it has become a ticket. The
+     * backend frees what it keeps locally for the claim, such as a session. The claim must stay in the store for its
+     * lease, ready for {@link #adopt}, and then expire, whatever else this client holds or renews and whether or not it
+     * closes. No holder relies on the claim any more, so it needs no {@linkplain Guarantees#quarantines() quarantine}.
+     *
+     * <p>The client calls this once, directly after a confirmed {@code renew} or {@code adopt}, and only if the backend
+     * declares {@link Guarantees#outlivesClient()}.
+     *
+     * @throws LockStoreException if the claim could not be left in that state; the client then releases it
      */
-    @Override
-    void close();
+    default void detached(Grant grant) {}
+
+    /**
+     * Returns the {@linkplain Holder#quarantined former holder} if the name is in {@linkplain Guarantees#quarantines()
+     * quarantine}, so that an operator is not told that it is free. The client calls this only after {@link #holder}
+     * has returned empty, and only if the backend declares a quarantine.
+     *
+     * @throws LockStoreException if the store did not respond
+     */
+    default Optional<Holder> quarantined(String name) {
+        return Optional.empty();
+    }
 }
