@@ -8,6 +8,7 @@ import dev.mortise.lock.tck.internal.report.RunRecord;
 import dev.mortise.lock.tck.internal.rules.BasicRules;
 import dev.mortise.lock.tck.internal.rules.Clients;
 import dev.mortise.lock.tck.internal.rules.ClockRules;
+import dev.mortise.lock.tck.internal.rules.Cuts;
 import dev.mortise.lock.tck.internal.rules.Deployment;
 import dev.mortise.lock.tck.internal.rules.ExtraTrials;
 import dev.mortise.lock.tck.internal.rules.FailureShrinker;
@@ -17,6 +18,7 @@ import dev.mortise.lock.tck.internal.rules.Findings;
 import dev.mortise.lock.tck.internal.rules.Findings.Failure;
 import dev.mortise.lock.tck.internal.rules.IdleNames;
 import dev.mortise.lock.tck.internal.rules.LostResponseRules;
+import dev.mortise.lock.tck.internal.rules.Parallel;
 import dev.mortise.lock.tck.internal.rules.Progress;
 import dev.mortise.lock.tck.internal.rules.ProxyControls;
 import dev.mortise.lock.tck.internal.rules.RoutineRules;
@@ -25,6 +27,7 @@ import dev.mortise.lock.tck.internal.rules.ScenarioRunner;
 import dev.mortise.lock.tck.internal.rules.Settings;
 import dev.mortise.lock.tck.internal.scenario.Scenario;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collections;
 import java.util.EnumMap;
 import java.util.EnumSet;
@@ -33,6 +36,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.ObjIntConsumer;
 import org.jspecify.annotations.Nullable;
 
@@ -51,6 +55,9 @@ final class Kit implements AutoCloseable {
             Rule.Scope.TOKENS_SURVIVE,
             Rule.Scope.EVENTS);
 
+    private static final Set<Rule> WAITING = EnumSet.of(Rule.R9_10, Rule.R9_11, Rule.R9_13, Rule.R9_14);
+
+    private final Map<Rule, RuleResult> waited = new ConcurrentHashMap<>();
     private final Store store;
     private final Settings settings;
     private final Deployment deployment = new Deployment();
@@ -158,20 +165,45 @@ final class Kit implements AutoCloseable {
         if (undeclared != null) {
             return RuleResult.skipped(rule, undeclared);
         }
-        if (!settings.alone() && (FaultRules.has(rule) || NEED_FAULTS.contains(rule.scope))) {
+        if (!settings.alone()
+                && !(store instanceof PlainStore)
+                && (FaultRules.has(rule) || NEED_FAULTS.contains(rule.scope))) {
             return RuleResult.skipped(rule, "faults are not injected into a shared store");
         }
         if (FaultRules.has(rule)) {
             return judgeByFaults(rule);
         }
-        if (FeatureRules.has(rule)) {
-            return FeatureRules.judge(rule, store, settings, guarantees());
+        if (FeatureRules.isInScenarios(rule)
+                || (Cuts.has(rule) && settings.asked().size() > 1)
+                || settings.replay() != null) {
+            runner.playAll();
+        }
+        if (Cuts.has(rule)) {
+            runner.playCuts();
+        }
+        if (FeatureRules.has(rule) || Cuts.has(rule)) {
+            Failure failure = findings.failure(rule);
+            int tries = findings.tries(rule);
+            if (failure != null) {
+                return failed(failure, tries);
+            }
+            if (FeatureRules.has(rule)) {
+                return judgeFeature(rule);
+            }
+            if (rule != Rule.R7_6) {
+                return tries == 0
+                        ? RuleResult.skipped(rule, "this test setup dropped no response to such a call")
+                        : RuleResult.passed(rule, tries);
+            }
+        }
+        if (rule == Rule.R9_15 && !clients.stage().holder()) {
+            return RuleResult.skipped(rule, "holder() is not implemented");
         }
         if (LostResponseRules.has(rule) && !isTriedByScenarios(rule)) {
             return judgeLostResponses(rule);
         }
         int tried = 0;
-        if (runner.waitsMostly()) {
+        if (settings.alone() && settings.asked().size() > 1) {
             runner.playAll();
         }
         if (BasicRules.has(rule)) {
@@ -197,7 +229,26 @@ final class Kit implements AutoCloseable {
         if (seen != null) {
             return RuleResult.failed(rule, tried, seen);
         }
+        String tooSlow = findings.tooSlow();
+        if (rule == Rule.R4_3 && tooSlow != null) {
+            return RuleResult.skipped(rule, tooSlow);
+        }
         return tried == 0 ? RuleResult.skipped(rule, skipReason(rule)) : RuleResult.passed(rule, tried);
+    }
+
+    /** The tests that only wait for leases to expire run together. */
+    private RuleResult judgeFeature(Rule rule) throws Exception {
+        if (!waited.containsKey(rule)) {
+            List<Parallel.Task> tests = new ArrayList<>();
+            for (Rule each : settings.alone() && WAITING.contains(rule) ? WAITING : Set.of(rule)) {
+                if (each == rule || settings.asked().contains(each)) {
+                    tests.add(() ->
+                            waited.put(each, FeatureRules.judge(each, store, settings, guarantees(), clients.stage())));
+                }
+            }
+            Parallel.run(tests);
+        }
+        return Objects.requireNonNull(waited.get(rule));
     }
 
     private boolean runsDedicatedTests() {

@@ -512,6 +512,11 @@ public abstract class LockTck {
     }
 
     @Test
+    final void rule_7_16_anyRequestCanBeCut() throws Exception {
+        judge(Rule.R7_16);
+    }
+
+    @Test
     final void rule_8_1_waitOutlastsARestart() throws Exception {
         judge(Rule.R8_1);
     }
@@ -614,5 +619,10 @@ public abstract class LockTck {
     @Test
     final void rule_9_15_holderReflectsAcknowledgedWrites() throws Exception {
         judge(Rule.R9_15);
+    }
+
+    @Test
+    final void rule_9_16_recipesWork() throws Exception {
+        judge(Rule.R9_16);
     }
 }

@@ -59,7 +59,7 @@ public interface Store extends AutoCloseable {
      * leases are long.
      *
      * <p>A view's {@link #faults} must be present. On a view, the kit uses only these three faults,
-     * {@link Faults#heal}, {@link #connect()}, {@link #canEvict} and {@link #evict}. It closes the view, which must not
+     * {@link Faults#clientProxies}, {@link Faults#heal}, {@link #connect()}, {@link #canEvict} and {@link #evict}. It closes the view, which must not
      * stop the store.
      */
     default Optional<Store> apart() {

@@ -54,6 +54,7 @@ public final class TckRun {
     private boolean processes = true;
     private Duration length = Duration.ZERO;
     private @Nullable Path folder;
+    private @Nullable TcpProxy proxy;
     private ProtectedResource.@Nullable Reference resource;
     private String protects = "one file per lock";
     private Consumer<String> progress = line -> {};
@@ -95,6 +96,20 @@ public final class TckRun {
             throw new IllegalArgumentException("prefix must be 1 to 24 characters from A-Z a-z 0-9 . _ ~ -");
         }
         this.prefix = prefix;
+        return this;
+    }
+
+    /**
+     * Names the proxy through which all clients of a {@link PlainLock} reach their server. The kit then also loses and
+     * delays each request of each call (rule 7.16). Other users of the server are not affected. You close the proxy.
+     *
+     * @throws IllegalStateException if the run is for a URI
+     */
+    public TckRun through(TcpProxy proxy) {
+        if (plainLock == null) {
+            throw new IllegalStateException("through is for a PlainLock; give a backend's proxies to LockTck's Faults");
+        }
+        this.proxy = Objects.requireNonNull(proxy, "proxy");
         return this;
     }
 
@@ -242,7 +257,7 @@ public final class TckRun {
             return store;
         }
         try {
-            return new PlainStore(uri, plainLock, prefix, delays.longest());
+            return new PlainStore(uri, plainLock, prefix, delays.longest(), proxy);
         } catch (InterruptedException | RuntimeException e) {
             throw e;
         } catch (Exception e) {

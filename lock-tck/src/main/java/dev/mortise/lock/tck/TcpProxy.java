@@ -1,6 +1,7 @@
 package dev.mortise.lock.tck;
 
 import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.tck.internal.scenario.Cut;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
@@ -15,6 +16,7 @@ import java.util.Collection;
 import java.util.Collections;
 import java.util.EnumSet;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ThreadLocalRandom;
@@ -287,6 +289,7 @@ public final class TcpProxy implements AutoCloseable {
         private final Socket server;
         private final long opened = System.nanoTime();
         private volatile @Nullable ReplyLoss replyLoss;
+        private volatile @Nullable Cut cut;
         private volatile boolean dropped;
 
         // Guarded by changed.
@@ -324,6 +327,7 @@ public final class TcpProxy implements AutoCloseable {
                             && pendingLoss.compareAndSet(next, null)) {
                         replyLoss = next;
                     }
+                    cut = Optional.ofNullable(Cut.onRequest(TcpProxy.this)).orElse(cut);
                     LockSupport.parkNanos(ThreadLocalRandom.current().nextLong(jitter + 1));
                     if (passes(true)) {
                         out.write(bytes, 0, n);
@@ -345,6 +349,10 @@ public final class TcpProxy implements AutoCloseable {
                     ReplyLoss lost = replyLoss;
                     if (lost != null) {
                         lost.happened = true;
+                        return;
+                    }
+                    Cut applies = cut;
+                    if (applies != null && !applies.passesResponse()) {
                         return;
                     }
                     Predicate<String> drop = droppedReplies;

@@ -2,14 +2,18 @@ package dev.mortise.lock.tck;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.internal.model.Clock;
 import dev.mortise.lock.tck.internal.model.Delays;
 import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.rules.ForwardingBackend;
 import dev.mortise.lock.tck.internal.rules.RuleResult;
 import dev.mortise.lock.tck.internal.rules.Settings;
 import java.time.Duration;
 import java.util.Set;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
@@ -37,6 +41,26 @@ class FeatureRulesTest {
         RuleResult result = judge(new RoutineStore(null), rule);
         assertThat(result.status()).isEqualTo(RuleResult.Status.KNOWN);
         assertThat(result.message()).contains("implement or forward LockBackend.");
+    }
+
+    @Test
+    void aBackendWithoutDetachedIsNotExcused() throws Exception {
+        InMemoryBackend memory = new InMemoryBackend();
+        Store store = new Store() {
+            @Override
+            public LockBackend connect() {
+                return new ForwardingBackend(memory) {
+                    @Override
+                    public void close() {
+                        memory.holders("", 1000).keySet().forEach(memory::evict);
+                    }
+                };
+            }
+
+            @Override
+            public void evict(String name) {}
+        };
+        assertThat(judge(store, Rule.R9_10).status()).isEqualTo(RuleResult.Status.FAILED);
     }
 
     @ParameterizedTest

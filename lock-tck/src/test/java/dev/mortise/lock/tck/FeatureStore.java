@@ -102,6 +102,7 @@ final class FeatureStore implements Store, Faults {
     private final class Client extends ForwardingBackend {
         private final Set<Grant> detached = ConcurrentHashMap.newKeySet();
         private final Set<Grant> adopted = ConcurrentHashMap.newKeySet();
+        private final Map<Claim, Duration> oldLeases = new ConcurrentHashMap<>();
         private final InMemoryBackend ownMarks = new InMemoryBackend();
 
         Client() {
@@ -117,6 +118,9 @@ final class FeatureStore implements Store, Faults {
         public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
             if (wrong == Wrong.DETACHED_KEEPS_SESSION && detached.size() >= 50) {
                 throw failure("no session is free");
+            }
+            if (wrong == Wrong.REFUSES_HELPER_NAMES && claim.name().contains("#permit")) {
+                throw LockStoreException.permanentFailure("model", "invalid name", "rename it", false, null);
             }
             Grant ticket = tickets.get(claim.name());
             if (wrong == Wrong.DETACHED_BLOCKS_WAITERS && ticket != null && !Trial.overdue(ticket)) {
@@ -134,7 +138,16 @@ final class FeatureStore implements Store, Faults {
             if (wrong == Wrong.DETACHED_KEPT_ALIVE) {
                 locks.renew(Set.copyOf(detached));
             }
-            return locks.renew(grants);
+            Renewal renewal = locks.renew(grants);
+            for (Grant live : renewal.live()) {
+                if (wrong == Wrong.RENEWAL_ERASES_MARK) {
+                    marks.advance(live.claim(), Long.MAX_VALUE, 0);
+                }
+                if (wrong == Wrong.HEIR_RENEWED_FOR_OLD_LEASE && oldLeases.containsKey(live.claim())) {
+                    locks.adopt(live, Claim.of(live.name(), live.owner(), oldLeases.get(live.claim())));
+                }
+            }
+            return renewal;
         }
 
         @Override
@@ -150,6 +163,7 @@ final class FeatureStore implements Store, Faults {
         public Optional<Grant> adopt(Grant held, Claim heir) {
             Optional<Grant> grant = locks.adopt(held, heir);
             grant.ifPresent(adopted::add);
+            oldLeases.put(heir, held.lease());
             if (wrong == Wrong.ADOPT_NEVER_SHORTENS && grant.isPresent()) {
                 locks.adopt(grant.get(), Trial.claim(heir.name(), held.lease()));
             }
@@ -219,6 +233,15 @@ final class FeatureStore implements Store, Faults {
 
         @Override
         public Optional<Holder> holder(String name) {
+            if (loseNext.getAndSet(false)) {
+                if (wrong == Wrong.FAILED_READ_IS_EMPTY) {
+                    return Optional.empty();
+                }
+                throw failure("no response");
+            }
+            if (wrong == Wrong.HOLDER_CUTS_OWNER) {
+                return locks.holder(name).map(h -> Holder.of(h.owner().split(":", 2)[0], h.token(), h.rest()));
+            }
             if (wrong == Wrong.HOLDER_IS_CACHED) {
                 return locks.holder(name).map(current -> cache.computeIfAbsent(name, unused -> current));
             }

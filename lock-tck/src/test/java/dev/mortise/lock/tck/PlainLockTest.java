@@ -15,6 +15,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -120,7 +122,7 @@ class PlainLockTest {
         TckRun.Result result = run(Variant.COMPLETE).run();
         assertThat(result.broken()).isEmpty();
         assertThat(result.held()).contains("1.1", "2.1", "2.3", "3.7", "5.2", "5.6", "5.7");
-        assertThat(result.notTested()).containsOnlyKeys("3.10");
+        assertThat(result.notTested()).containsOnlyKeys("3.10", "7.16");
         assertThat(result.overview()).noneMatch(line -> line.startsWith("limit") || line.startsWith("stakes"));
     }
 
@@ -141,6 +143,38 @@ class PlainLockTest {
                 .doesNotContain("\"token\"");
     }
 
+    /** As the registries of Spring Integration, which lock a local mutex first. */
+    @Test
+    void aClientMayRefuseItsOwnSecondThread() throws Exception {
+        MemoryLock store = new MemoryLock(Variant.MINIMAL);
+        TckRun.Result result = TckRun.of("local mutex", () -> new PlainLock() {
+                    private final Set<String> open = ConcurrentHashMap.newKeySet();
+
+                    @Override
+                    public Optional<Handle> tryLock(String name, Duration ttl) {
+                        Optional<Handle> handle = open.contains(name) ? Optional.empty() : store.tryLock(name, ttl);
+                        handle.ifPresent(unused -> open.add(name));
+                        return handle.map(inner -> () -> {
+                            open.remove(name);
+                            inner.unlock();
+                        });
+                    }
+
+                    @Override
+                    public Duration shortestTtl() {
+                        return store.shortestTtl();
+                    }
+
+                    @Override
+                    public Duration expiryLag() {
+                        return Duration.ZERO;
+                    }
+                })
+                .scenarios(20)
+                .run();
+        assertThat(result.broken()).isEmpty();
+    }
+
     @Test
     void findingIsPrintedAtOnceOnTheThreadOfTheRun() throws Exception {
         Thread own = Thread.currentThread();
@@ -150,6 +184,7 @@ class PlainLockTest {
                 .progress(line -> lines.add(Thread.currentThread() == own ? line : "another thread"))
                 .run();
         assertThat(result.broken().keySet()).startsWith("2.3");
+        assertThat(result.broken().get("2.3")).containsPattern("\n!.*renew a #0 yes");
         assertThat(lines).doesNotContain("another thread").first().asString().contains("found: rule 2.3");
     }
 

@@ -76,6 +76,35 @@ class RedisBugsTest {
     }
 
     @Test
+    void slowStoreIsNotAccused() throws Exception {
+        Store slow = new RedisSketchStore(null) {
+            @Override
+            public void heal() {
+                delayReplies(Duration.ofMillis(70));
+            }
+        };
+        slow.faults().orElseThrow().heal();
+        try (Kit kit = new Kit(
+                slow,
+                new Settings(
+                        Clock.MACHINE,
+                        DELAYS,
+                        1,
+                        0,
+                        "tck-",
+                        true,
+                        Set.of(Rule.R4_3),
+                        Duration.ZERO,
+                        "held and free",
+                        true,
+                        Set.of()))) {
+            RuleResult result = kit.judge(Rule.R4_3);
+            assertThat(result.status()).as(result.message()).isEqualTo(Status.SKIPPED);
+            assertThat(result.message()).contains("mortise.tck.scale");
+        }
+    }
+
+    @Test
     void embeddedStoreIsNotTestedWithOtherClocks() throws Exception {
         assertThat(judge(new FileStore(null), Rule.R3_10, true).message()).contains("no TCP connection");
         Store declared = new RedisSketchStore(RedisBug.EXPIRY_BY_CLIENT_CLOCK) {

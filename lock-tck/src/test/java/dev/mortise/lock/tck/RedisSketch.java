@@ -28,6 +28,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Queue;
+import java.util.Set;
 import java.util.TimeZone;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
@@ -68,6 +69,7 @@ final class RedisSketch implements LockBackend {
     private final Queue<Socket> idle = new ConcurrentLinkedQueue<>();
     private final Semaphore pool = new Semaphore(8);
     private final Map<String, Object> listeners = new ConcurrentHashMap<>();
+    private final Set<String> used = ConcurrentHashMap.newKeySet();
     private final String script;
     private volatile boolean closed;
 
@@ -134,6 +136,11 @@ final class RedisSketch implements LockBackend {
         if (bug == RedisBug.CHILD_BLOCKS_PARENT && run("look", claim.name() + "/0", claim) > 0) {
             return 0;
         }
+        if (bug == RedisBug.REMEMBERS_RECORDS
+                && !used.add(claim.name())
+                && send("EXISTS", claim.name()).equals("0")) {
+            return 0;
+        }
         boolean isNew = bug == RedisBug.FIRST_INSERT_CONFLICTS
                 && send("EXISTS", claim.name()).equals("0");
         AtomicInteger acquiring = ACQUIRING.computeIfAbsent(claim.name(), name -> new AtomicInteger());
@@ -173,6 +180,10 @@ final class RedisSketch implements LockBackend {
                 && ACQUIRING.getOrDefault(claim.name(), new AtomicInteger()).get() > 0
                 && OVERLAPS.incrementAndGet() % 10 == 0) {
             throw failure("deadlock", null);
+        }
+        if (bug == RedisBug.RELEASE_IN_TWO_REQUESTS) {
+            return run("renew", claim.name(), claim) > 0
+                    && send("HDEL", claim.name(), "owner", "until").equals("2");
         }
         return run("release", claim.name(), claim) > 0;
     }

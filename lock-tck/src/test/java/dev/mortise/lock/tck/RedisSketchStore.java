@@ -41,7 +41,7 @@ class RedisSketchStore implements Store, Faults {
                         "--save",
                         "",
                         "--appendonly",
-                        "yes"),
+                        bug == RedisBug.REMEMBERS_RECORDS ? "no" : "yes"),
                 () -> server.log().indexOf("Ready to accept", logged) >= 0);
     }
 
@@ -91,6 +91,11 @@ class RedisSketchStore implements Store, Faults {
     @Override
     public void heal() {
         network.heal();
+    }
+
+    @Override
+    public List<TcpProxy> clientProxies() {
+        return List.of(network);
     }
 
     @Override

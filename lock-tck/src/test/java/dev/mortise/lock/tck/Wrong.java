@@ -2,8 +2,8 @@ package dev.mortise.lock.tck;
 
 import dev.mortise.lock.tck.internal.model.Rule;
 import dev.mortise.lock.tck.internal.rules.BasicRules;
+import dev.mortise.lock.tck.internal.rules.Cuts;
 import dev.mortise.lock.tck.internal.rules.FaultRules;
-import dev.mortise.lock.tck.internal.rules.FeatureRules;
 import dev.mortise.lock.tck.internal.rules.LostResponseRules;
 import java.util.List;
 import java.util.Set;
@@ -158,6 +158,11 @@ enum Wrong {
     DETACHED_BLOCKS_WAITERS(Rule.R9_13, "refuses waiters until the detached claim's lease is over"),
     LEASE_IS_THE_REST(Rule.R9_14, "reports the remainder as the lease of a holder"),
     HOLDER_IS_CACHED(Rule.R9_15, "answers holder from a cache while the name is held"),
+    RENEWAL_ERASES_MARK(Rule.R9_2, "replaces the whole record on renewal, and with it the mark"),
+    HOLDER_CUTS_OWNER(Rule.R9_15, "returns the owner up to its first colon"),
+    HEIR_RENEWED_FOR_OLD_LEASE(Rule.R9_15, "renews an heir for its predecessor's lease"),
+    FAILED_READ_IS_EMPTY(Rule.R7_16, "returns no holder when its read fails"),
+    REFUSES_HELPER_NAMES(Rule.R9_16, "refuses the names that end as those of permits do"),
     CLOSE_ENDS_ADOPTED(Rule.R9_14, "releases adopted claims when their client closes");
 
     /** The bugs that need real time to be detected, because they need threads or a whole run's statistics. */
@@ -181,7 +186,8 @@ enum Wrong {
         boolean dedicated = BasicRules.has(rule)
                 || FaultRules.has(rule)
                 || LostResponseRules.has(rule)
-                || FeatureRules.has(rule)
+                || Cuts.has(rule)
+                || rule.number().matches("9\\..*|1\\.[34]")
                 || rule.scope == Rule.Scope.ROUTINE;
         return !REAL.contains(this) && (!dedicated || this == RELEASES_ALL_NAMES);
     }

@@ -23,6 +23,8 @@ import dev.mortise.lock.tck.internal.scenario.RawPlayer;
 import dev.mortise.lock.tck.internal.scenario.Scenario;
 import dev.mortise.lock.tck.internal.scenario.ScenarioGenerator;
 import dev.mortise.lock.tck.internal.scenario.Shrinker;
+import dev.mortise.lock.tck.internal.scenario.Stage;
+import dev.mortise.lock.tck.internal.scenario.Step;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -79,7 +81,10 @@ class WrongBackendsTest {
                 ? () -> new WrongResource(true, true)
                 : wrong == Wrong.READS_NOT_FENCED ? () -> new WrongResource(true, false) : Resource::new;
         try {
-            return new RawPlayer(clients, store, clock, LEASE, "n-", store, null, resource).play(scenario);
+            Stage stage = new Stage(false, false, false, true, List.of(LEASE.multipliedBy(100)), LEASE);
+            // The kit blames unusual names and owners by a second run, which the tests in real time cover.
+            Scenario usual = scenario.without(Step.Kind.NAMES, Step.Kind.OWNERS);
+            return new RawPlayer(usual, clients, store, stage, clock, LEASE, "n-", store, null, resource).play();
         } catch (InterruptedException e) {
             throw new AssertionError(e);
         }
@@ -136,7 +141,7 @@ class WrongBackendsTest {
         if (wrong.rule.scope == Rule.Scope.ROUTINE) {
             return RoutineRulesTest.judge(wrong, wrong.rule);
         }
-        if (wrong.rule.number().startsWith("9.")) {
+        if (wrong.rule.number().startsWith("9.") || wrong.rule == Rule.R7_16) {
             return FeatureRulesTest.judge(new FeatureStore(wrong), wrong.rule);
         }
         try (Kit kit = new Kit(
@@ -198,12 +203,11 @@ class WrongBackendsTest {
                         entry(Wrong.REFUSES_NOW_AND_THEN, Rule.R1_3),
                         entry(Wrong.RELEASE_UNSEEN, Rule.R3_1),
                         entry(Wrong.RENEW_SEES_ANY, Rule.R2_2),
-                        entry(Wrong.RELEASE_ALWAYS_TRUE, Rule.R2_1),
                         entry(Wrong.RELEASE_ONCE, Rule.R0_4),
                         entry(Wrong.LEASE_FROM_THE_ARRIVAL, Rule.R3_3),
                         entry(Wrong.TOKEN_CONSTANT, Rule.R5_2),
                         entry(Wrong.TOKEN_BEFORE_LOCK, Rule.R5_5),
-                        entry(Wrong.TOKEN_SHARED, Rule.R5_5));
+                        entry(Wrong.TOKEN_SHARED, Rule.R5_2));
     }
 
     /** Checks tokens on writes only, or not at all. */

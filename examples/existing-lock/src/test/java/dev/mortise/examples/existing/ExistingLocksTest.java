@@ -7,9 +7,12 @@ import dev.mortise.lock.Ports;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.tck.PlainLock;
 import dev.mortise.lock.tck.TckRun;
+import dev.mortise.lock.tck.TcpProxy;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import java.nio.file.Path;
 import java.util.Map;
+import java.util.Optional;
+import java.util.UUID;
 import java.util.concurrent.Callable;
 import net.javacrumbs.shedlock.provider.redis.spring.RedisLockProvider;
 import org.junit.jupiter.api.AfterAll;
@@ -22,8 +25,9 @@ import org.redisson.config.Config;
 import org.springframework.data.redis.connection.RedisStandaloneConfiguration;
 import org.springframework.data.redis.connection.jedis.JedisConnectionFactory;
 import redis.clients.jedis.RedisClient;
+import redis.clients.jedis.params.SetParams;
 
-/** Runs the kit against four locks on one Redis server, and writes their reports to {@code target/reports}. */
+/** Runs the kit against five locks on one Redis server, and writes their reports to {@code target/reports}. */
 @RealTime
 @Execution(ExecutionMode.CONCURRENT)
 class ExistingLocksTest {
@@ -76,7 +80,39 @@ class ExistingLocksTest {
 
     @Test
     void checkedDelete() throws Exception {
-        assertSound(check("checked", () -> new CheckedLock(RedisClient.create(HOST, PORT))));
+        try (TcpProxy proxy = new TcpProxy(PORT)) {
+            TckRun.Result result = TckRun.of("checked", () -> new CheckedLock(RedisClient.create(HOST, proxy.port())))
+                    .through(proxy)
+                    .scenarios(20)
+                    .report(Path.of("target/reports/checked"))
+                    .run();
+            assertSound(print("checked", result));
+            assertThat(result.held()).contains("7.16");
+        }
+    }
+
+    @Test
+    void ownerThatIsCheckedInAnEarlierRequest() throws Exception {
+        try (TcpProxy proxy = new TcpProxy(PORT);
+                RedisClient redis = RedisClient.create(HOST, proxy.port())) {
+            PlainLock lock = (name, ttl) -> {
+                String owner = UUID.randomUUID().toString();
+                return Optional.ofNullable(redis.set(
+                                name, owner, SetParams.setParams().nx().px(ttl.toMillis())))
+                        .map(ok -> () -> {
+                            if (owner.equals(redis.get(name))) {
+                                redis.del(name);
+                            }
+                        });
+            };
+            TckRun.Result result = TckRun.of("two-requests", () -> lock)
+                    .through(proxy)
+                    .scenarios(0)
+                    .report(Path.of("target/reports/two-requests"))
+                    .run();
+            assertThat(result.broken()).containsOnlyKeys("7.16");
+            assertThat(result.broken().get("7.16")).contains("stall 2; release 0 a");
+        }
     }
 
     @Test

@@ -2,6 +2,7 @@ package dev.mortise.lock.tck.testing;
 
 import dev.mortise.lock.TestTier;
 import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.rules.Cuts;
 import dev.mortise.lock.tck.internal.rules.LostResponseRules;
 import dev.mortise.lock.tck.internal.rules.Settings;
 import java.lang.reflect.Method;
@@ -39,7 +40,7 @@ public final class RuleFilter implements PostDiscoveryFilter {
 
     /** These rules wait for timeouts and reconnects, which takes half of ZooKeeper's short run. */
     private static boolean isLeftToCi(Rule rule) {
-        return LostResponseRules.has(rule) && !TestTier.FAULTS.isIncluded();
+        return (LostResponseRules.has(rule) || Cuts.has(rule)) && !TestTier.FAULTS.isIncluded();
     }
 
     static boolean kitSkips(Class<?> test, Rule rule) {

@@ -11,6 +11,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.function.LongUnaryOperator;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /** The state that the checks of one history share: its events, the claims reconstructed so far, and the findings. */
 final class CheckContext {
@@ -24,6 +25,10 @@ final class CheckContext {
     final List<Finding> findings = new ArrayList<>();
     final Map<Rule, Integer> tries = new EnumMap<>(Rule.class);
 
+    /** The call that is being checked. */
+    @Nullable
+    Event current;
+
     CheckContext(List<Event> events, LongUnaryOperator freedWithin) {
         this.events = events;
         this.holdUps = events.stream().filter(e -> e.op() == Op.HOLD_UP).toList();
@@ -36,7 +41,7 @@ final class CheckContext {
     }
 
     void report(Rule rule, String what) {
-        findings.add(new Finding(rule, what));
+        findings.add(new Finding(rule, what, "", current));
     }
 
     void tried(Rule... rules) {

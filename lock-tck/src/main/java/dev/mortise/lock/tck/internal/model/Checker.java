@@ -49,6 +49,7 @@ public final class Checker {
         context.byName.values().forEach(exclusion::check);
         context.byName.values().forEach(new TokenChecks(context)::check);
         new RefusalChecks(context, quarantines, forgets, grace.toNanos()).check();
+        context.current = null;
         new ResourceChecks(context).check();
         for (String failure : history.failures()) {
             context.report(Rule.R0_4, failure);

@@ -9,6 +9,7 @@ import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Locale;
+import java.util.Objects;
 import java.util.Set;
 import java.util.function.Predicate;
 
@@ -29,6 +30,7 @@ final class ClaimChecks {
             if (e.op() == Op.FAULT) {
                 continue;
             }
+            context.current = e;
             context.tried(Rule.R0_4);
             checkBlockedByHoldUp(e);
             switch (e.op()) {
@@ -52,6 +54,14 @@ final class ClaimChecks {
                     }
                 }
                 case ADOPT -> adopted(e);
+                case DETACH -> {
+                    // The store may restart the lease. After a failure, the client relies on nothing.
+                    ClaimState claim = Objects.requireNonNull(context.claims.get(e.attempt()));
+                    claim.possibleEnd = Math.max(claim.possibleEnd, latestEnd(e));
+                    claim.claimEnd =
+                            e.outcome() == Outcome.DONE ? claim.claimEnd : Math.min(claim.claimEnd, e.invoked());
+                }
+                case HOLDER, LIST -> new ShownChecks(context, e).check();
                 case EVICT -> evicted(e);
                 case LOST -> {
                     ClaimState claim = context.claims.get(e.attempt());
@@ -382,15 +392,30 @@ final class ClaimChecks {
                 } else if (endedMeanwhile) {
                     context.countHeldUpRequest(former, e);
                 }
+                if (known != null && e.returned() < known.firstDeadline && isUndisturbedRetry(known.first, e)) {
+                    context.report(Rule.R7_9, "an adopt that was retried after a lost response returned empty");
+                }
                 heir.end = End.REFUSED;
                 heir.possibleEnd = e.returned();
             }
             case UNKNOWN -> {
+                if (live) {
+                    // Until then, either the former claim or the heir's is live.
+                    heir.firstDeadline = Math.min(former.claimEnd, e.invoked() + e.lease() - Event.margin(e.lease()));
+                }
                 former.claimEnd = Math.min(former.claimEnd, e.invoked());
                 heir.end = End.UNKNOWN;
                 heir.possibleEnd = latestEnd(e);
             }
         }
+    }
+
+    private boolean isUndisturbedRetry(Event first, Event retry) {
+        return context.faults.isEmpty()
+                && !context.anyBetween(
+                        first.invoked(),
+                        retry.returned(),
+                        e -> e.name().equals(first.name()) && e.attempt() != first.attempt());
     }
 
     private void adoptedAgain(ClaimState heir, Event e) {

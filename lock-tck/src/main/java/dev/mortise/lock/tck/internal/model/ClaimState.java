@@ -43,6 +43,11 @@ final class ClaimState {
         this.first = first;
     }
 
+    /** How the attempt had ended at this time. A later call is not the cause. */
+    End endAt(long time) {
+        return granted && endedAt != Long.MAX_VALUE && endedAt > time ? End.LEASE : end;
+    }
+
     boolean wasReliedOn() {
         return granted && claimStart < claimEnd;
     }

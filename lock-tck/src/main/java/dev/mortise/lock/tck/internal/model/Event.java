@@ -40,6 +40,17 @@ public record Event(
         FOREIGN_RELEASE,
         FOREIGN_RENEW,
         ADOPT,
+        DETACH,
+        /**
+         * A read of the holder. {@code other} is the attempt shown, {@code value} its remaining time, {@code since} its
+         * lease or 0, and {@code late} the store's granularity.
+         */
+        HOLDER,
+        /** What a listing showed for the name, as for {@link #HOLDER}. */
+        LIST,
+        /** A write or a read of the mark. {@code value} is the mark afterwards. */
+        ADVANCE,
+        MARK,
         EVICT,
         /** The store blocked requests for the name: no call made during this event executed before its end. */
         HOLD_UP,

@@ -24,6 +24,7 @@ final class ExclusionChecks {
                 .toList();
         ClaimState last = null;
         for (ClaimState claim : held) {
+            context.current = claim.first;
             if (last != null) {
                 context.tried(Rule.R1_1, Rule.R5_3);
                 if (claim.claimStart < last.claimEnd) {

@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /** The timed calls of one scenario, with the exceptions and violations observed while it ran. Thread-safe. */
 public final class History {
@@ -15,6 +16,8 @@ public final class History {
     private final Map<Event.Op, String> unanswered = new EnumMap<>(Event.Op.class);
     private final List<Finding> seen = new ArrayList<>();
     private final Map<Rule, Integer> tries = new EnumMap<>(Rule.class);
+
+    private @Nullable Event wrong;
 
     public synchronized void add(Event event) {
         events.add(event);
@@ -61,6 +64,29 @@ public final class History {
         return part;
     }
 
+    /** Returns this history without these events. */
+    public synchronized History without(Predicate<Event> which) {
+        History rest = only(which.negate());
+        rest.failures.addAll(failures);
+        rest.seen.addAll(seen);
+        rest.tries.putAll(tries);
+        return rest;
+    }
+
+    /** Marks the call that breaks a rule, for the timelines. */
+    public History marking(@Nullable Event call) {
+        History marked = only(e -> true);
+        marked.wrong = call;
+        return marked;
+    }
+
+    public boolean isWrong(Event e) {
+        return wrong != null
+                && wrong.invoked() == e.invoked()
+                && wrong.op() == e.op()
+                && wrong.name().equals(e.name());
+    }
+
     /** Returns a history in which each acknowledged release is shown as done, for a lock whose unlock has no result. */
     public History withoutReleaseResults() {
         History shown = new History();
@@ -93,8 +119,14 @@ public final class History {
      * A violation of a rule, with a description.
      *
      * @param name the lock concerned, or empty if it concerns no single lock
+     * @param call the call whose result shows the violation, if one does
      */
-    public record Finding(Rule rule, String what, String name) {
+    public record Finding(
+            Rule rule, String what, String name, @Nullable Event call) {
+        public Finding(Rule rule, String what, String name) {
+            this(rule, what, name, null);
+        }
+
         public Finding(Rule rule, String what) {
             this(rule, what, "");
         }
@@ -113,13 +145,17 @@ public final class History {
                 what.append(" #").append(e.attempt());
             }
             if (e.other() >= 0) {
-                what.append(" after #").append(e.other());
+                what.append(e.op() == Event.Op.ADOPT ? " after #" : " shows #").append(e.other());
             }
             what.append(' ').append(outcome(e));
+            if (e.op() == Event.Op.ADVANCE || e.op() == Event.Op.MARK) {
+                what.append(": ").append(e.value());
+            }
             boolean grant = e.outcome() == Event.Outcome.DONE && e.token() > 0 && e.lease() > 0;
             text.append(String.format(
                     Locale.ROOT,
-                    "  %9.3f %9s  %s%s%n",
+                    "%s %9.3f %9s  %s%s%n",
+                    isWrong(e) ? "!" : " ",
                     (e.invoked() - start) / 1e6,
                     e.returned() == Long.MAX_VALUE
                             ? "?"

@@ -68,6 +68,7 @@ final class RefusalChecks {
     /** Checks that each refusal overlaps a claim that may have been live. */
     private void checkRefusals() {
         for (Event e : context.events) {
+            context.current = e;
             if (e.op() != Op.ACQUIRE || e.outcome() != Outcome.REFUSED) {
                 if (e.op() == Op.ACQUIRE && e.outcome() == Outcome.DONE) {
                     countFreedClaims(e, context.byName.getOrDefault(e.name(), List.of()));
@@ -101,6 +102,7 @@ final class RefusalChecks {
         }
         for (Event e : context.events) {
             if (e.op() == Op.ACQUIRE && e.outcome() == Outcome.REFUSED && e.value() >= 0) {
+                context.current = e;
                 context.tried(Rule.R4_7);
                 long longest = 0;
                 for (ClaimState claim : context.byName.getOrDefault(e.name(), List.of())) {
@@ -139,7 +141,7 @@ final class RefusalChecks {
                 }
                 continue;
             }
-            switch (claim.end) {
+            switch (claim.endAt(e.invoked())) {
                 case LEASE -> {
                     context.tried(Rule.R3_1);
                     if (renewedOther(claim)) {
@@ -175,7 +177,7 @@ final class RefusalChecks {
             context.report(other ? Rule.R1_3 : Rule.R1_2, what + ": there was no earlier request for it");
             return;
         }
-        switch (before.end) {
+        switch (before.endAt(e.invoked())) {
             case LEASE -> {
                 what += ": " + before + " had expired " + ms(e.invoked() - before.possibleEnd) + " earlier";
                 boolean foreign = context.anyBetween(
@@ -189,7 +191,7 @@ final class RefusalChecks {
                     context.report(Rule.R7_6, what + ": " + before + " got no response and was then released");
                     return;
                 }
-                what += ": " + before + " was released " + ms(e.invoked() - before.possibleEnd) + " earlier";
+                what += ": " + before + " was released " + ms(e.invoked() - before.endedAt) + " earlier";
                 boolean waited = refusedMeanwhile(before);
                 context.report(
                         waited ? Rule.R4_4 : Rule.R2_4,

@@ -395,6 +395,12 @@ public enum Rule {
             Scope.FAULTS,
             "Is each result matched to its claim? Does a lost response make every call in the request unknown?"),
 
+    R7_16(
+            "Whichever request of a call loses its response, or is delayed beyond the lease while another owner acts, the"
+                    + " call MUST throw or be right, and MUST NOT harm that owner.",
+            "A pause or a slow network can come between any two requests.",
+            Scope.FAULTS,
+            "Does one request check what a later one changes? Is a failed read reported as empty?"),
     R8_1(
             "A wait MUST outlast a restart of the store, and the loss of one member.",
             "Maintenance would otherwise fail every waiting thread.",
@@ -499,11 +505,16 @@ public enum Rule {
             Scope.REVOKING,
             "Is Holder.lease() the full lease, not the remainder? Does closing the revoking client end the claim?"),
     R9_15(
-            "holder MUST reflect every acquire, adopt and release that was acknowledged before the call, to any client.",
+            "holder MUST reflect every acquire, adopt and release that was acknowledged before the call, to any client, with the owner, token and remaining time.",
             "Reservations and de-duplication decide by it: a stale read ends a live order, or hides a finished event.",
             Scope.READING,
             "Does holder read a replica or a cache? Does it return the whole owner id, and detached claims?"),
 
+    R9_16(
+            "Each recipe that the declaration allows MUST work through LockClient.",
+            "The recipes combine the SPI's methods, with names and owner ids of their own.",
+            Scope.ALWAYS,
+            "Fix the other broken rules first. Does holder return the owner id unchanged, with its full lease?"),
     C1_1(
             "A lease MUST NOT be relied on by two clients at the same time.",
             "This is rule 1.1 as users see it, through isHeld().",

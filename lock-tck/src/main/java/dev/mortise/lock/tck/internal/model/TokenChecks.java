@@ -18,6 +18,7 @@ final class TokenChecks {
         List<ClaimState> granted = all.stream().filter(l -> l.granted).toList();
         Map<Long, ClaimState> owners = new HashMap<>();
         for (ClaimState claim : granted) {
+            context.current = claim.first;
             context.tried(Rule.R5_1);
             ClaimState other = owners.put(claim.token, claim);
             if (other != null) {
@@ -32,6 +33,7 @@ final class TokenChecks {
         ClaimState largest = null;
         int next = 0;
         for (ClaimState claim : byCall) {
+            context.current = claim.first;
             while (next < byResponse.size() && byResponse.get(next).answered < claim.first.invoked()) {
                 ClaimState answered = byResponse.get(next++);
                 if (largest == null || answered.token > largest.token) {

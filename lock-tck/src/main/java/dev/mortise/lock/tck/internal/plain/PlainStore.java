@@ -8,9 +8,12 @@ import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
 import dev.mortise.lock.spi.StoreEvent;
+import dev.mortise.lock.tck.Faults;
 import dev.mortise.lock.tck.PlainLock;
 import dev.mortise.lock.tck.Store;
+import dev.mortise.lock.tck.TcpProxy;
 import dev.mortise.lock.tck.internal.model.Event;
+import dev.mortise.lock.tck.internal.model.History;
 import dev.mortise.lock.tck.internal.model.Rule;
 import dev.mortise.lock.tck.internal.scenario.Scenario;
 import dev.mortise.lock.tck.internal.scenario.Step.Kind;
@@ -21,10 +24,13 @@ import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
 
 /** The kit's view of a {@link PlainLock}. All scenarios share three clients, because a client can be expensive. */
 @SuppressWarnings("try") // Closing passes on whatever the user's clients throw.
@@ -45,6 +51,7 @@ public final class PlainStore implements Store {
     private static final Set<Rule> NEED_TOKENS =
             EnumSet.of(Rule.R5_1, Rule.R5_2, Rule.R5_3, Rule.R5_5, Rule.R5_6, Rule.R5_7);
 
+    private final @Nullable TcpProxy proxy;
     private final String title;
     private final Duration timeout;
     private final List<PlainLock> clients = new ArrayList<>();
@@ -57,8 +64,12 @@ public final class PlainStore implements Store {
      * Opens the clients, and takes one lock to check the adapter and to learn which of its optional methods work.
      *
      * @param timeout the longest time that a call may take
+     * @param proxy through which the clients connect, if any
      */
-    public PlainStore(String title, Callable<PlainLock> connect, String prefix, Duration timeout) throws Exception {
+    public PlainStore(
+            String title, Callable<PlainLock> connect, String prefix, Duration timeout, @Nullable TcpProxy proxy)
+            throws Exception {
+        this.proxy = proxy;
         this.title = title;
         this.timeout = timeout;
         try {
@@ -110,19 +121,22 @@ public final class PlainStore implements Store {
 
     /** Whether the rule applies to a plain lock that has all optional methods. */
     public static boolean applies(Rule rule) {
-        return BASIC.contains(rule) || NEED_EXTEND.contains(rule) || NEED_TOKENS.contains(rule);
+        return rule == Rule.R7_16 || BASIC.contains(rule) || NEED_EXTEND.contains(rule) || NEED_TOKENS.contains(rule);
     }
 
     /** Whether the rule applies to this lock. */
     public boolean tests(Rule rule) {
         return BASIC.contains(rule)
+                || (proxy != null && rule == Rule.R7_16)
                 || (extendable && NEED_EXTEND.contains(rule))
                 || (hasTokens && NEED_TOKENS.contains(rule));
     }
 
     /** Returns why this lock is not tested for a rule that {@link #applies}. */
     public String lacking(Rule rule) {
-        return NEED_TOKENS.contains(rule) ? "the lock has no fencing token" : "the adapter has no extend";
+        return rule == Rule.R7_16
+                ? "the clients do not connect through the kit's proxy; see TckRun.through"
+                : NEED_TOKENS.contains(rule) ? "the lock has no fencing token" : "the adapter has no extend";
     }
 
     /** Returns the scenarios without the steps that this lock cannot take, and without duplicates. */
@@ -136,7 +150,11 @@ public final class PlainStore implements Store {
         }
         Set<String> seen = new HashSet<>();
         return scenarios.stream()
-                .map(scenario -> scenario.only(kinds))
+                // Without its long lease, a scenario would test nothing new.
+                .filter(scenario -> scenario.isGenerated()
+                        || scenario.find(Kind.ACQUIRE_LONG, Kind.WATCH).isEmpty()
+                        || scenario.find(Kind.CUT, Kind.STALL).isPresent())
+                .map(scenario -> scenario.find(Kind.CUT, Kind.STALL).isPresent() ? scenario : scenario.only(kinds))
                 .filter(scenario -> seen.add(scenario.text()))
                 .toList();
     }
@@ -144,6 +162,45 @@ public final class PlainStore implements Store {
     @Override
     public LockBackend connect() {
         return new PlainBackend(title, clients.get(connected.getAndIncrement() % clients.size()), guarantees, timeout);
+    }
+
+    /** Many libraries refuse a client's second thread until its first has unlocked, whatever the store says. */
+    public static boolean hasOpenHandle(History history, Event refusal) {
+        Set<Integer> open = new HashSet<>();
+        for (Event e : history.events()) {
+            if (e.client() == refusal.client() && e.name().equals(refusal.name()) && e.invoked() < refusal.invoked()) {
+                if (e.op() == Event.Op.ACQUIRE && e.outcome() == Event.Outcome.DONE) {
+                    open.add(e.attempt());
+                } else if (e.op() == Event.Op.RELEASE) {
+                    open.remove(e.attempt());
+                }
+            }
+        }
+        return !open.isEmpty();
+    }
+
+    @Override
+    public Optional<Faults> faults() {
+        return Optional.ofNullable(proxy).map(Network::new);
+    }
+
+    /** Only the steps that cut a call use it. */
+    private record Network(TcpProxy proxy) implements Faults {
+        @Override
+        public void delayReplies(Duration by) {}
+
+        @Override
+        public BooleanSupplier loseReply() {
+            return () -> false;
+        }
+
+        @Override
+        public void heal() {}
+
+        @Override
+        public List<TcpProxy> clientProxies() {
+            return List.of(proxy);
+        }
     }
 
     @Override

@@ -361,7 +361,10 @@ public class ClientProcess {
             long left = begun + (answered ? wait : NO_RESPONSE_FACTOR * wait) - System.nanoTime();
             if (left <= 0) {
                 Exception last = unanswered.get();
-                return last == null ? "no" : last.toString().replaceAll("\\s", " ");
+                boolean mayBeSlow = last instanceof LockStoreException known && known.isTransient();
+                return last == null
+                        ? "no"
+                        : (mayBeSlow ? "transient " : "") + last.toString().replaceAll("\\s", " ");
             }
             Held held = acquire(attempt++, name, Duration.ofNanos(Math.min(left, wait)), unanswered);
             if (held != null) {

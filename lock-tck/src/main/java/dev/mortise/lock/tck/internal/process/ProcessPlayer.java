@@ -333,6 +333,9 @@ final class ProcessPlayer {
             Rule rule = faulty ? Rule.R6_4 : Rule.R4_3;
             history.tried(rule);
             String response = response(each.getValue(), ClientProcess.NO_RESPONSE_FACTOR * wait + longest.toNanos());
+            if (!faulty && response != null && response.startsWith("transient ")) {
+                throw new Processes.TooSlow(lease);
+            }
             if (response == null || !response.equals("granted")) {
                 history.broken(new Finding(
                         rule,

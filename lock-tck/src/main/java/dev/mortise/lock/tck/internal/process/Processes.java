@@ -50,6 +50,16 @@ public final class Processes implements AutoCloseable {
 
     private final Thread hook = new Thread(() -> started.forEach(Process::destroyForcibly), "lock-tck-end");
 
+    /** The calls of client processes timed out on a healthy store. */
+    public static final class TooSlow extends IOException {
+        private static final long serialVersionUID = 1;
+
+        public TooSlow(Duration lease) {
+            super("the store or the machine is too slow for the client processes, whose call timeout is "
+                    + lease.toMillis() / 4 + " ms; raise mortise.tck.scale");
+        }
+    }
+
     /** The clocks of this machine's processes cannot be compared. */
     public static final class NoCommonClock extends IOException {
         private static final long serialVersionUID = 1;

@@ -33,6 +33,7 @@ final class Timeline {
     private static final int MAX_LABELLED_EVENTS = 60;
 
     private final List<Event> events;
+    private final History history;
     private final String id;
     private final long start;
     private final Map<Integer, Row> rows = new TreeMap<>();
@@ -91,6 +92,7 @@ final class Timeline {
     }
 
     private Timeline(History history, String id) {
+        this.history = history;
         this.id = id;
         events = history.events();
         start = events.isEmpty() ? 0 : events.get(0).invoked();
@@ -255,6 +257,7 @@ final class Timeline {
 
     private String label(Event e) {
         if (events.size() > MAX_LABELLED_EVENTS
+                && !history.isWrong(e)
                 && (e.op() == Op.RENEW || e.outcome() == Outcome.REFUSED)
                 && e.client() >= 0) {
             return "";
@@ -263,7 +266,8 @@ final class Timeline {
         return words(e)
                 + (manyNames && e.op() != Op.FAULT && !e.name().isEmpty() ? " " + letter(e) : "")
                 + number
-                + outcomeSuffix(e);
+                + outcomeSuffix(e)
+                + (history.isWrong(e) ? " (wrong)" : "");
     }
 
     private static String letter(Event e) {
@@ -434,6 +438,9 @@ final class Timeline {
             boolean waits = e.op() == Op.ACQUIRE || e.op() == Op.AGAIN || e.op() == Op.ADOPT;
             String style = e.op() == Op.LOST ? "lost" : e.outcome() == Outcome.UNKNOWN ? "call unknown" : "call";
             out.append(rect(from, row.callTop(), width, CALL, style, waits ? fill("wait") : ""));
+            if (history.isWrong(e)) {
+                out.append(rect(from - 3, row.callTop() - 2, width + 6, CALL + 4, "wrong", ""));
+            }
         }
         row.words.forEach((at, word) -> out.append(text(x(at), row.callTop() - 3, "", word)));
     }

@@ -31,7 +31,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import org.jspecify.annotations.Nullable;
 
-/** Tests the rules that scenarios cannot: the declaration, names and waiting. They run in real time, with threads. */
+/** Tests the rules that scenarios cannot: the declaration and waiting. They run in real time, with threads. */
 public final class BasicRules {
     private final Trial trial;
     private final Delays delays;
@@ -50,10 +50,7 @@ public final class BasicRules {
             Map.entry(Rule.R0_1, BasicRules::declaration),
             Map.entry(Rule.R0_2, BasicRules::outlivesClient),
             Map.entry(Rule.R0_3, BasicRules::close),
-            Map.entry(Rule.R1_3, BasicRules::namesDiffer),
-            Map.entry(Rule.R1_4, BasicRules::namesWork),
-            Map.entry(Rule.R2_7, rules -> LimitTrials.owners(rules.trial)),
-            Map.entry(Rule.R3_11, rules -> LimitTrials.leases(rules.trial)),
+            Map.entry(Rule.R3_11, rules -> LimitTrials.shortestLease(rules.trial)),
             Map.entry(Rule.R4_1, BasicRules::zeroPatience),
             Map.entry(Rule.R4_2, BasicRules::patience),
             Map.entry(Rule.R4_3, BasicRules::waiterIsGranted),
@@ -160,55 +157,6 @@ public final class BasicRules {
             require(other.release(held.claim()) || overdue(held), what + "the release of a live claim returned false");
         } catch (RuntimeException e) {
             throw new AssertionError(what + "a call threw " + e);
-        }
-    }
-
-    // Names
-
-    private void namesDiffer() throws Exception {
-        LockBackend one = trial.connect();
-        LockBackend other = trial.connect();
-        Duration lease = trial.longLease();
-        for (String[] pair : Names.pairs(name(""), trial.settings().alone())) {
-            Claim first = claim(pair[0], lease);
-            Claim second = claim(pair[1], lease);
-            String both = Names.show(pair[0]) + " and " + Names.show(pair[1]);
-            try {
-                Attempt a = one.acquire(first, Duration.ZERO);
-                Attempt b = other.acquire(second, Duration.ZERO);
-                require(
-                        a.grant().isPresent() && b.grant().isPresent(),
-                        "two different names could not be held at the same time: " + both);
-                require(one.release(first), "releasing the first name returned false: " + both);
-                require(
-                        other.renew(List.of(b.grant().get())).ended().isEmpty(),
-                        "releasing the first name ended the claim of the second: " + both);
-            } catch (RuntimeException e) {
-                throw new AssertionError(both + ": " + e);
-            } finally {
-                one.release(first);
-                other.release(second);
-            }
-        }
-    }
-
-    private void namesWork() throws Exception {
-        LockBackend client = trial.connect();
-        LockBackend other = trial.connect();
-        Duration lease = trial.longLease();
-        for (String name : Names.unusual(name(""), trial.settings().alone())) {
-            Claim claim = claim(name, lease);
-            try {
-                require(
-                        client.acquire(claim, Duration.ZERO).grant().isPresent(),
-                        "a free lock was not granted: " + Names.show(name));
-                require(
-                        other.acquire(claim(name, lease), Duration.ZERO).grant().isEmpty(),
-                        "the lock was granted twice: " + Names.show(name));
-                require(client.release(claim), "releasing a held lock returned false: " + Names.show(name));
-            } catch (RuntimeException e) {
-                throw new AssertionError(Names.show(name) + ": " + e);
-            }
         }
     }
 

@@ -1,13 +1,19 @@
 package dev.mortise.lock.tck.internal.rules;
 
+import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Faults;
 import dev.mortise.lock.tck.Store;
+import dev.mortise.lock.tck.internal.plain.PlainStore;
 import dev.mortise.lock.tck.internal.rules.Parallel.Task;
 import dev.mortise.lock.tck.internal.scenario.Scenario;
+import dev.mortise.lock.tck.internal.scenario.Stage;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
+import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
 /** The kit's backend instances for the store under test. They open on first use, and again after {@link #close}. */
@@ -18,6 +24,7 @@ public final class Clients {
     private final List<List<LockBackend>> clients = new ArrayList<>();
     private final List<Place> apart = new ArrayList<>();
     private @Nullable Guarantees guarantees;
+    private @Nullable Stage stage;
     private final Store store;
     private final Settings settings;
     private final Deployment deployment;
@@ -49,6 +56,69 @@ public final class Clients {
             guarantees = known;
         }
         return known;
+    }
+
+    /** Optional methods are used only if the backend declares and implements them. */
+    public synchronized Stage stage() throws InterruptedException {
+        if (stage == null) {
+            Guarantees g = guarantees();
+            LockBackend client = ofWorker(0).get(0);
+            // A plain lock may have one fixed time to live.
+            List<Duration> leases = new ArrayList<>(List.of(
+                    store instanceof PlainStore
+                            ? settings.delays().shortLease(g, 1)
+                            : settings.delays().longLease(g)));
+            leases.addAll(settings.alone() ? Stage.extremeLeases(g) : Set.of());
+            boolean marks = g.marks() && ForwardingBackend.overrides(client, "advance");
+            boolean lists = g.lists() && ForwardingBackend.overrides(client, "holders");
+            boolean holder = g.outlivesClient()
+                    && ForwardingBackend.overrides(client, "holder")
+                    && (lists || showsHolders(client, leases.get(0)));
+            stage = new Stage(
+                    holder,
+                    marks,
+                    lists,
+                    settings.alone(),
+                    leases,
+                    settings.delays().longest());
+        }
+        return stage;
+    }
+
+    /** A wrapper may forward to the default method, which never shows a holder. One that lags shows it later. */
+    private boolean showsHolders(LockBackend client, Duration lease) throws InterruptedException {
+        Claim claim =
+                Trial.claim(settings.prefix() + UUID.randomUUID().toString().substring(24), lease);
+        try {
+            boolean shown = client.acquire(claim, Duration.ZERO).grant().isEmpty();
+            for (int tries = 0; tries < 10 && !shown; tries++) {
+                settings.clock()
+                        .sleepUntil(settings.clock().now()
+                                + tries * settings.delays().longest().toNanos() / 500);
+                shown = client.holder(claim.name()).isPresent();
+            }
+            client.release(claim);
+            return shown;
+        } catch (RuntimeException e) {
+            return true; // The scenarios report it.
+        }
+    }
+
+    /** As {@link #apart}. Without views, client 0 gets a short call timeout, which a delayed call waits for. */
+    List<Place> forCuts() throws Exception {
+        if (hasViews()) {
+            return apart();
+        }
+        List<LockBackend> own = List.of(
+                store.connect(settings.delays().shortLease().multipliedBy(4)), store.connect(), store.connect());
+        synchronized (this) {
+            clients.add(own);
+        }
+        return List.of(new Place(store, own, store.faults().orElse(null)));
+    }
+
+    boolean hasViews() throws Exception {
+        return store.faults().isPresent() && !apart().get(0).store().equals(store);
     }
 
     synchronized List<LockBackend> ofWorker(int worker) {

@@ -50,8 +50,10 @@ final class DetachTrials {
 
     static int endsAfterOneLease(Trial trial) throws Exception {
         LockBackend next = trial.connect();
+        // A backend from before the method detached cannot tell a ticket from a crashed holder.
+        int quarantine = trial.guarantees().quarantines() && !ForwardingBackend.overrides(next, "detached") ? 2 : 0;
         Check polled = (ticket, which) -> {
-            long latest = trial.latestEnd(ticket.lease());
+            long latest = trial.latestEnd(ticket.lease().multipliedBy(1 + quarantine));
             Grant grant = trial.acquireBy(latest, next, ticket.name(), which + " blocked the lock after its lease");
             require(Trial.overdue(ticket), which + " freed the lock before the end of its lease");
             next.release(grant.claim());
@@ -60,6 +62,7 @@ final class DetachTrials {
         Check untouched = (ticket, which) -> {
             long latest = trial.latestEnd(ticket.lease());
             Trial.sleepUntil(latest);
+            latest = quarantine == 0 ? latest : trial.latestEnd(ticket.lease().multipliedBy(quarantine));
             String failure = which + " blocked the first acquire after its lease";
             next.release(trial.acquireBy(latest, next, ticket.name(), failure).claim());
         };

@@ -42,7 +42,7 @@ public final class FailureShrinker {
                     return false;
                 }
                 try {
-                    ScenarioRunner.Played played = runner.again(candidate, failure);
+                    Judge.Played played = runner.again(candidate, failure);
                     for (Finding finding : played.verdict().findings()) {
                         if (finding.rule() == rule) {
                             best[0] = new Failure(

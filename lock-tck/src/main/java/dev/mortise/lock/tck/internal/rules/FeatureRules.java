@@ -5,6 +5,8 @@ import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.scenario.Stage;
+import java.util.List;
 import java.util.concurrent.ExecutionException;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -14,7 +16,12 @@ public final class FeatureRules {
     private FeatureRules() {}
 
     public static boolean has(Rule rule) {
-        return rule.number().startsWith("9.") && !FaultRules.has(rule);
+        return rule.number().startsWith("9.") && !FaultRules.has(rule) && !Cuts.has(rule) && rule != Rule.R9_15;
+    }
+
+    /** Whether the scenarios test the rule too. */
+    public static boolean isInScenarios(Rule rule) {
+        return List.of(Rule.R9_1, Rule.R9_2, Rule.R9_8, Rule.R9_9).contains(rule);
     }
 
     /** The reason to skip a rule whose feature is not declared, or null. */
@@ -28,17 +35,18 @@ public final class FeatureRules {
         };
     }
 
-    public static RuleResult judge(Rule rule, Store store, Settings settings, Guarantees guarantees) throws Exception {
+    public static RuleResult judge(Rule rule, Store store, Settings settings, Guarantees guarantees, Stage stage)
+            throws Exception {
         if (settings.replay() != null) {
             return RuleResult.skipped(rule, "the replayed script does not exercise this rule");
         }
         RuleResult result;
         try {
             try {
-                result = run(rule, store, settings, guarantees);
+                result = run(rule, store, settings, guarantees, stage);
             } catch (LockStoreException e) {
                 // On a busy machine, one call to a healthy store may time out.
-                result = run(rule, store, settings, guarantees);
+                result = run(rule, store, settings, guarantees, stage);
             }
         } catch (RuntimeException e) {
             result = RuleResult.failed(rule, 1, "a call to a healthy store threw " + e);
@@ -51,26 +59,24 @@ public final class FeatureRules {
     private static RuleResult excuseOlderBackend(RuleResult failed, String seen, Store store) {
         String method = switch (failed.rule().scope) {
             case LISTS -> "holders";
-            case DETACHING -> "detached";
-            case REVOKING, READING -> "holder";
-            default -> "advance";
+            case MARKS -> "advance";
+            default -> "";
         };
         try (LockBackend backend = store.connect()) {
-            return ForwardingBackend.overrides(backend, method)
+            return method.isEmpty() || ForwardingBackend.overrides(backend, method)
                     ? failed
                     : RuleResult.known(failed.rule(), seen + "; implement or forward LockBackend." + method);
         }
     }
 
-    private static RuleResult run(Rule rule, Store store, Settings settings, Guarantees guarantees) throws Exception {
+    private static RuleResult run(Rule rule, Store store, Settings settings, Guarantees guarantees, Stage stage)
+            throws Exception {
         try (Trial trial = new Trial(store, settings, guarantees)) {
             return RuleResult.passed(
                     rule,
                     switch (rule) {
-                        case R9_1 -> MarkTrials.compareAndSet(trial);
-                        case R9_2 -> MarkTrials.names(trial);
+                        case R9_1, R9_2 -> MarkTrials.outliveClients(trial);
                         case R9_3 -> MarkTrials.simultaneous(trial);
-                        case R9_4 -> MarkTrials.lostResponses(trial);
                         case R9_5 -> MarkTrials.interrupts(trial);
                         case R9_7 -> SlotTrials.oncePerSlot(trial);
                         case R9_8 -> ListingTrials.heldLocks(trial);
@@ -80,7 +86,7 @@ public final class FeatureRules {
                         case R9_12 -> DetachTrials.manyTickets(trial);
                         case R9_13 -> DetachTrials.waiterFollowsHeir(trial);
                         case R9_14 -> RevokeTrials.noOverlap(trial);
-                        case R9_15 -> HolderTrials.acknowledgedWrites(trial);
+                        case R9_16 -> RecipeTrials.eachOnce(trial, stage.holder(), stage.marks());
                         default -> throw new IllegalArgumentException(rule.number());
                     });
         } catch (Trial.Untestable e) {

@@ -42,6 +42,7 @@ public final class Findings {
 
     private Duration idle = Duration.ZERO;
     private String processes = "not started";
+    private @Nullable String tooSlow;
     private int playedScenarios;
     private int generatedScenarios;
     private int playedSchedules;
@@ -79,9 +80,17 @@ public final class Findings {
         }
     }
 
-    synchronized void addScenario(Scenario scenario, Duration lease, History history, Verdict verdict) {
+    synchronized void addScenario(
+            Scenario scenario, Duration lease, History history, Verdict verdict, boolean counted) {
         playedScenarios++;
         generatedScenarios += scenario.isGenerated() ? 1 : 0;
+        if (counted) {
+            for (Event e : history.events()) {
+                outcomes.computeIfAbsent(e.op(), op -> new EnumMap<>(Outcome.class))
+                        .merge(e.outcome(), 1, Integer::sum);
+            }
+            unanswered.putAll(history.unanswered());
+        }
         note(scenario, lease, history, verdict, false);
     }
 
@@ -101,14 +110,6 @@ public final class Findings {
     private synchronized void note(
             Scenario scenario, Duration lease, History history, Verdict verdict, boolean byProcesses) {
         verdict.tries().forEach((rule, many) -> tries.merge(rule, many, Integer::sum));
-        // Do not count the outcomes of client processes: a paused client or a faulty store may miss its timeouts.
-        if (!byProcesses) {
-            for (Event e : history.events()) {
-                outcomes.computeIfAbsent(e.op(), op -> new EnumMap<>(Outcome.class))
-                        .merge(e.outcome(), 1, Integer::sum);
-            }
-            unanswered.putAll(history.unanswered());
-        }
         for (Finding finding : verdict.findings()) {
             failures.merge(
                     finding.rule(),
@@ -153,6 +154,16 @@ public final class Findings {
 
     void describeProcesses(String summary) {
         processes = summary;
+    }
+
+    void setTooSlow(String reason) {
+        tooSlow = reason;
+        processes = "not tested: " + reason;
+    }
+
+    /** Why client processes could not be tested; null if they could. */
+    public @Nullable String tooSlow() {
+        return tooSlow;
     }
 
     public void addFault(Fault fault) {

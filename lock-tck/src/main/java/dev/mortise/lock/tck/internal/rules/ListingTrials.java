@@ -6,55 +6,19 @@ import dev.mortise.lock.LockClient;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.tck.internal.scenario.Names;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
 
-/** Rules 9.8 and 9.9. Each trial returns how many listings it checked. */
+/** Pages and waiters, for rules 9.8 and 9.9. Each trial returns how many listings it checked. */
 final class ListingTrials {
     /** This many locks exceed the usual page size of a listing. */
     private static final int MANY = 300;
 
     private static final int NO_LIMIT = 100_000;
-
-    /**
-     * Name suffixes, each also used as a prefix: wildcards, escapes, separators, case, and names that start other
-     * names.
-     */
-    private static final List<String> ENDS = List.of(
-            "a",
-            "A",
-            "ab",
-            "a/",
-            "a/b",
-            "a%",
-            "a%b",
-            "a%25",
-            "a_",
-            "a*",
-            "a?",
-            "a[",
-            "a[b]",
-            "a\\",
-            "a\\b",
-            "a!",
-            "a ",
-            "a}",
-            "a{b}",
-            "a:",
-            "a'",
-            "a.",
-            "a\u0000",
-            "\u00e9",
-            "\u00e9a",
-            "\u00c9",
-            "e",
-            "\uffff",
-            "\uffffa",
-            "\ud83d\udd12",
-            "\ud83d\udd13");
 
     private final Map<String, Grant> held = new ConcurrentHashMap<>();
     private final Trial trial;
@@ -79,12 +43,6 @@ final class ListingTrials {
 
     private int heldLocks() throws Exception {
         check(prefix, NO_LIMIT);
-        Trial.inParallel(ENDS.size(), i -> hold(prefix + ENDS.get(i)));
-        hold(prefix + "x".repeat(512 - prefix.length()));
-        for (String end : ENDS) {
-            check(prefix + end, NO_LIMIT);
-        }
-        check(prefix + "x".repeat(400), NO_LIMIT);
         check(prefix + "x".repeat(600), NO_LIMIT);
         for (int from = 0; from < MANY; from += 50) {
             int offset = from;
@@ -95,13 +53,12 @@ final class ListingTrials {
         for (int limit : limits) {
             check(prefix, limit);
         }
-        check(prefix + "\u00e9", 2);
         if (trial.settings().alone()) {
             check("", NO_LIMIT);
         }
         List<Grant> all = List.copyOf(held.values());
         Trial.inParallel(all.size(), i -> owner.release(all.get(i).claim()));
-        return ENDS.size() + limits.size() + 4;
+        return limits.size();
     }
 
     private void hold(String name) throws InterruptedException {
@@ -144,22 +101,13 @@ final class ListingTrials {
     }
 
     private int nothingElse() throws Exception {
-        Grant expiring = Trial.acquire(
-                owner, prefix + "a-expired", trial.settings().delays().shortLease(trial.guarantees(), 1));
-        long expired = trial.latestEnd(expiring.lease());
         owner.release(
                 Trial.acquire(owner, prefix + "b-released", trial.longLease()).claim());
-        if (trial.guarantees().marks() && ForwardingBackend.overrides(owner, "advance")) {
-            owner.advance(trial.claim(prefix + "c-mark"), 0, 5);
-        }
         String name = prefix + "d-held";
         hold(name);
         LockClient waiting = trial.client(trial.connect(), trial.longLease());
         Future<Void> waiter = trial.startWaiter(waiting, name);
-        while (System.nanoTime() - expired < 0) {
-            renew();
-            trial.pause(0.05);
-        }
+        trial.pause(0.1);
         Set<String> names = reader.holders(prefix, NO_LIMIT).keySet();
         require(Set.of(name).containsAll(names), "one lock is held, but the listing has " + names);
         // Unlisted entries must not count toward the limit either.

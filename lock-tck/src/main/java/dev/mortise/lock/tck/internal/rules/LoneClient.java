@@ -45,6 +45,15 @@ final class LoneClient {
     private static List<Operation> operations(Trial trial, LockBackend client, int first) throws InterruptedException {
         Grant held = hold(trial, client);
         Grant released = hold(trial, client);
+        // The store may lose a record that the client remembers.
+        String used = trial.newName();
+        Operation reuse = new Operation("an acquire of a name that the client has used", () -> {
+            Claim claim = Trial.claim(used, trial.shortLease());
+            boolean granted = client.acquire(claim, Duration.ZERO).grant().isPresent();
+            client.release(claim);
+            return granted;
+        });
+        retry(trial, "before the fault", reuse);
         List<Operation> all = new ArrayList<>(List.of(
                 new Operation("an acquire", () -> {
                     Claim claim = trial.claim(trial.newName());
@@ -59,6 +68,7 @@ final class LoneClient {
                     return true;
                 })));
         Collections.rotate(all, -first);
+        all.add(reuse);
         if (trial.guarantees().outlivesClient()) {
             all.add(new Operation("an adopt", () -> {
                 client.adopt(held, trial.claim(held.name()));

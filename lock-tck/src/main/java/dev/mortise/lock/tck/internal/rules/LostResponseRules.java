@@ -11,7 +11,6 @@ import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
-import dev.mortise.lock.spi.Renewal;
 import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.tck.Fault;
 import dev.mortise.lock.tck.Faults;
@@ -44,7 +43,7 @@ import java.util.concurrent.TimeoutException;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
-/** Tests rules 7.6 to 7.15, except 7.10: lost responses, connections that break during a call, and competing heirs. */
+/** Tests rules 7.6 and 7.11 to 7.15: lost responses, connections that break during a call, and competing heirs. */
 public final class LostResponseRules {
     /**
      * How often a test tries to lose a response. The driver may resend the request, or another response may be lost
@@ -56,9 +55,6 @@ public final class LostResponseRules {
 
     private static final Map<Rule, Test> TESTS = new EnumMap<>(Map.of(
             Rule.R7_6, LostResponseRules::acquisition,
-            Rule.R7_7, LostResponseRules::renewal,
-            Rule.R7_8, LostResponseRules::release,
-            Rule.R7_9, LostResponseRules::adoption,
             Rule.R7_11, LostResponseRules::mayHaveTakenEffect,
             Rule.R7_12, LostResponseRules::resending,
             Rule.R7_13, LostResponseRules::chain,
@@ -163,98 +159,6 @@ public final class LostResponseRules {
             // A minority of servers may get the release only after a reconnection.
             long soon = System.nanoTime() + delays.shortLease().toNanos() * 3;
             untilGranted("a", soon, "after an acquire without a response was released");
-        }
-    }
-
-    private void renewal() throws Exception {
-        for (int i = 0; i < TRIES && tries < 2; i++) {
-            Grant held = acquire(one, claim("a" + i));
-            Renewal[] response = {Renewal.of(List.of(), List.of())};
-            Lost lost = dropResponse(() -> response[0] = one.renew(List.of(held)));
-            require(
-                    response[0].ended().isEmpty() || overdue(held),
-                    "a renewal whose response was lost was reported as ended before the deadline");
-            if (lost.dropped() || response[0].live().isEmpty()) {
-                tries++;
-                Renewal again = one.renew(List.of(held));
-                require(
-                        again.ended().isEmpty() || overdue(held),
-                        "a renewal that was retried after a lost response was reported as ended");
-                for (Grant live : again.live()) {
-                    require(live.token() == held.token(), "a retried renewal returned a different token");
-                }
-                Attempt attempt = two.acquire(claim("a" + i), Duration.ZERO);
-                boolean over = overdue(held);
-                attempt.grant().ifPresent(grant -> two.release(grant.claim()));
-                require(
-                        attempt.grant().isEmpty() || over,
-                        "another client got the lock after a renewal whose response was lost");
-            }
-            one.release(held.claim());
-        }
-    }
-
-    private void release() throws Exception {
-        for (int i = 0; i < TRIES && tries < 2; i++) {
-            Claim claim = claim("a" + i);
-            acquire(one, claim);
-            Lost lost = dropResponse(() -> one.release(claim));
-            if (!lost.dropped()) {
-                continue;
-            }
-            tries++;
-            Claim next = claim("a" + i);
-            Attempt attempt = two.acquire(next, Duration.ZERO);
-            if (attempt.grant().isEmpty() && lost.failure() != null) {
-                // The release may not have executed, although the test's Faults reported a dropped response.
-                releaseUntilAcknowledged(one, claim);
-                next = claim("a" + i);
-                attempt = two.acquire(next, Duration.ZERO);
-            }
-            require(attempt.grant().isPresent(), "the lock is not free after a retried release");
-            Grant held = attempt.grant().orElseThrow();
-            releaseUntilAcknowledged(one, claim);
-            releaseUntilAcknowledged(one, claim);
-            require(
-                    two.renew(List.of(held)).ended().isEmpty() || overdue(held),
-                    "a release that was retried after a lost response ended the next holder's claim");
-            require(
-                    two.release(next) || overdue(held),
-                    "the next holder's claim was gone after the previous holder's release");
-        }
-    }
-
-    private void adoption() throws Exception {
-        for (int i = 0; i < TRIES && tries < 2; i++) {
-            Grant held = acquire(one, claim("a" + i));
-            Claim heir = claim("a" + i);
-            if (!dropResponse(() -> two.adopt(held, heir)).dropped()) {
-                two.release(heir);
-                continue;
-            }
-            tries++;
-            Optional<Grant> again = two.adopt(held, heir);
-            require(
-                    again.isPresent() || overdue(held),
-                    "an adopt that was retried after a lost response returned empty");
-            if (again.isEmpty()) {
-                continue;
-            }
-            Grant got = again.get();
-            require(
-                    got.token() > held.token(),
-                    "the heir's token " + got.token() + " is not larger than " + held.token());
-            require(
-                    two.adopt(held, heir).map(Grant::token).orElse(got.token()) == got.token(),
-                    "the heir's third adopt returned a different token");
-            require(
-                    one.renew(List.of(held)).live().isEmpty(),
-                    "the former owner's renewal was reported as live after the adoption");
-            require(!one.release(held.claim()), "the former owner's release returned true after the adoption");
-            require(
-                    three.adopt(held, claim("a" + i)).isEmpty(),
-                    "a second heir adopted a claim that the first had adopted with a lost response");
-            require(two.release(heir) || overdue(got), "the heir's release of its live claim returned false");
         }
     }
 

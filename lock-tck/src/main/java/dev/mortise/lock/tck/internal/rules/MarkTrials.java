@@ -5,94 +5,27 @@ import static dev.mortise.lock.tck.internal.rules.Trial.require;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.spi.Claim;
-import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Faults;
-import java.nio.charset.StandardCharsets;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.OptionalLong;
-import java.util.Set;
 import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
 
-/** Rules 9.1 to 9.5. Marks never expire, so a trial uses few names. Each method returns how many cases it tried. */
+/** What rules 9.1 to 9.5 need beyond the scenarios. Marks never expire, so a trial uses few names. Each method returns how many cases it tried. */
 final class MarkTrials {
-    private static final int LONGEST_NAME = 500;
-    private static final long LARGEST = (1L << 53) - 1;
-
     private MarkTrials() {}
 
-    static int compareAndSet(Trial trial) {
-        LockBackend one = trial.connect();
-        LockBackend two = trial.connect();
+    static int outliveClients(Trial trial) {
         String name = trial.newName();
-        refused(one.advance(trial.claim(name), -1, 7), 0, "a read of a new mark");
-        refused(read(trial, two, name), 0, "a second read of a new mark");
-        Claim first = trial.claim(name);
-        accepted(one.advance(first, 0, 9), "an advance from 0 of a new mark");
-        accepted(one.advance(first, 0, 9), "a retry by the owner that set the mark");
-        accepted(one.advance(first, 9, 50), "another call by the owner that set the mark");
-        refused(read(trial, two, name), 9, "a read after that owner's further calls");
-        refused(two.advance(trial.claim(name), 8, 9), 9, "an advance from 8 to 9");
-        refused(two.advance(trial.claim(name), 8, 20), 9, "an advance from 8 to 20");
-        accepted(two.advance(trial.claim(name), 9, 10), "an advance from 9 of the mark 9");
-        refused(one.advance(first, 0, 9), 10, "a retry by an earlier owner");
-        refused(one.advance(trial.claim(name), 9, 11), 10, "an advance from 9");
-        accepted(one.advance(trial.claim(name), 100, LARGEST - 1), "an advance from 100 of the mark 10");
-        refused(two.advance(trial.claim(name), LARGEST - 2, LARGEST), LARGEST - 1, "an advance from 2^53 - 3");
-        accepted(two.advance(trial.claim(name), LARGEST - 1, LARGEST), "an advance to 2^53 - 1");
-        refused(read(trial, one, name), LARGEST, "a read of the largest mark");
-        accepted(one.advance(trial.claim(name), Long.MAX_VALUE, 1), "a reset");
-        refused(read(trial, two, name), 1, "a read after a reset");
-        accepted(two.advance(trial.claim(name), 1, 2), "an advance after a reset");
-        one.close();
-        two.close();
-        refused(read(trial, trial.connect(), name), 2, "a read after the clients closed");
-        return 19;
-    }
-
-    static int names(Trial trial) throws InterruptedException {
-        LockBackend backend = trial.connect();
-        String prefix = trial.newName();
-        List<String> names = awkwardNames(prefix, trial.settings().alone());
-        for (int i = 0; i < names.size(); i++) {
-            accepted(
-                    backend.advance(trial.claim(names.get(i)), 0, i + 1),
-                    "the first advance of " + Names.show(names.get(i)));
+        try (LockBackend first = trial.store().connect()) {
+            accepted(first.advance(trial.claim(name), 0, 2), "an advance from 0 of a new mark");
         }
-        String name = names.get(0);
-        require(backend.holder(name).isEmpty(), "holder() reported a mark as a holder");
-        Grant held = Trial.acquire(backend, name, trial.longLease());
-        refused(read(trial, backend, name), 1, "a read while the lock is held");
-        accepted(trial.connect().advance(trial.claim(name), 1, 1), "an advance while another client holds the lock");
-        require(backend.release(held.claim()) || Trial.overdue(held), "an advance ended the lock of the same name");
-        for (int i = 0; i < names.size(); i++) {
-            refused(read(trial, backend, names.get(i)), i + 1, "a read of " + Names.show(names.get(i)));
-        }
-        return names.size();
-    }
-
-    private static List<String> awkwardNames(String prefix, boolean alone) {
-        String stem = prefix + "\u00e9".repeat((LONGEST_NAME - 2 - prefix.length()) / 2);
-        String longest = stem + "x".repeat(LONGEST_NAME - 1 - bytes(stem));
-        Set<String> names = new LinkedHashSet<>(List.of(prefix + "n", prefix + "N", longest + "a", longest + "b"));
-        if (alone) {
-            Names.pairs(prefix, false).forEach(pair -> names.addAll(List.of(pair)));
-            names.addAll(Names.unusual(prefix, false));
-            names.add(prefix + "/".repeat(LONGEST_NAME - prefix.length()));
-            names.removeIf(name -> bytes(name) > LONGEST_NAME);
-        }
-        return new ArrayList<>(names);
-    }
-
-    private static int bytes(String name) {
-        return name.getBytes(StandardCharsets.UTF_8).length;
+        refused(read(trial, trial.connect(), name), 2, "a read after the client closed");
+        return 1;
     }
 
     static int simultaneous(Trial trial) throws Exception {
@@ -124,45 +57,6 @@ final class MarkTrials {
         if (winners.get() == 1) {
             refused(read(trial, backends.get(0), name), from + 1, "a read after a race");
         }
-    }
-
-    static int lostResponses(Trial trial) throws Exception {
-        Faults faults = trial.faults();
-        LockBackend backend = trial.connect();
-        String name = trial.newName();
-        int lost = 0;
-        for (long mark = 0; mark < 8 && lost < 4; mark++) {
-            Claim by = trial.claim(name);
-            Claim rival = trial.claim(name);
-            for (Claim claim : List.of(by, rival)) {
-                // This read also reconnects, so that the lost response is not that of a handshake.
-                advanceWithRetries(trial, backend, trial.claim(name), -1, 1);
-                BooleanSupplier dropped = faults.loseReply();
-                OptionalLong response;
-                try {
-                    response = backend.advance(claim, mark, mark + 1);
-                } catch (LockStoreException e) {
-                    faults.heal();
-                    if (!e.mayHaveTakenEffect() && claim.equals(by)) {
-                        OptionalLong now = advanceWithRetries(trial, backend, trial.claim(name), -1, 1);
-                        refused(now, mark, "a read after an advance that failed with mayHaveTakenEffect() false");
-                    }
-                    response = advanceWithRetries(trial, backend, claim, mark, mark + 1);
-                } finally {
-                    faults.heal();
-                }
-                lost += dropped.getAsBoolean() ? 1 : 0;
-                if (claim.equals(by)) {
-                    accepted(response, "an advance that was retried after a lost response");
-                } else {
-                    refused(response, mark + 1, "a second owner's advance whose response was lost");
-                }
-            }
-        }
-        if (lost == 0) {
-            throw new Trial.Untestable("Faults.loseReply() dropped no response to an advance");
-        }
-        return lost;
     }
 
     static int interrupts(Trial trial) throws Exception {

@@ -18,7 +18,7 @@ public final class Parallel {
     }
 
     /** Waits for all tasks, then throws the first failure, if any. */
-    static void run(List<Task> all) throws Exception {
+    public static void run(List<Task> all) throws Exception {
         run(all, () -> {});
     }
 

@@ -69,6 +69,7 @@ public record RuleResult(
     /** A failure with its history; {@code best} is the shrunk form of {@code failure}. */
     public static RuleResult failed(Failure failure, Failure best, int tried, long seed) {
         Rule rule = failure.finding().rule();
+        History history = best.history().marking(best.finding().call());
         StringBuilder more = new StringBuilder();
         if (!failure.scenario().steps().isEmpty()) {
             more.append(System.lineSeparator())
@@ -89,16 +90,17 @@ public record RuleResult(
                 .append(best.lease().toMillis())
                 .append(" ms");
         more.append(System.lineSeparator())
-                .append("  timeline (call and response times in milliseconds, one column per client):")
+                .append(
+                        "  timeline (call and response times in milliseconds, one column per client; ! marks the wrong call):")
                 .append(System.lineSeparator())
-                .append(best.history().timeline());
+                .append(history.timeline());
         return new RuleResult(
                 rule,
                 Status.FAILED,
                 tried,
                 Duration.ZERO,
                 message(rule, best.finding().what(), more.toString()),
-                new Evidence(best.finding().what(), best.scenario(), failure.scenario(), best.lease(), best.history()));
+                new Evidence(best.finding().what(), best.scenario(), failure.scenario(), best.lease(), history));
     }
 
     private static String message(Rule rule, String seen, String more) {

@@ -1,6 +1,5 @@
 package dev.mortise.lock.tck.internal.rules;
 
-import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.internal.model.Checker;
@@ -16,28 +15,27 @@ import dev.mortise.lock.tck.internal.process.Processes;
 import dev.mortise.lock.tck.internal.process.Schedules;
 import dev.mortise.lock.tck.internal.rules.Clients.Place;
 import dev.mortise.lock.tck.internal.rules.Findings.Failure;
+import dev.mortise.lock.tck.internal.rules.Judge.Played;
 import dev.mortise.lock.tck.internal.rules.Parallel.Task;
-import dev.mortise.lock.tck.internal.scenario.RawPlayer;
 import dev.mortise.lock.tck.internal.scenario.Scenario;
 import dev.mortise.lock.tck.internal.scenario.ScenarioGenerator;
 import dev.mortise.lock.tck.internal.scenario.Step;
+import dev.mortise.lock.tck.internal.scenario.Tours;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.EnumMap;
-import java.util.EnumSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import java.util.Optional;
-import java.util.Set;
-import java.util.UUID;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BooleanSupplier;
-import java.util.function.LongUnaryOperator;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -45,22 +43,19 @@ import org.jspecify.annotations.Nullable;
  * Checker}'s verdicts in {@link Findings}.
  */
 public final class ScenarioRunner implements AutoCloseable {
-    /** A store counts as slow to free claims at this multiple of the short lease. */
-    private static final int SLOW_EXPIRY_FACTOR = 3;
-
     /** How many generated schedules of client processes run, if time permits. */
     private static final int SCHEDULES = 12;
 
     /** How often a replay runs, because a failure may not recur every time. */
     private static final int REPLAYS = 3;
 
-    private static final Set<Step.Kind> FAULTS = EnumSet.of(Step.Kind.SLOW, Step.Kind.LOSE, Step.Kind.HOLD_UP);
-
     /** The lag meter; null in virtual time. */
     private final @Nullable LagMeter lag;
 
     private final Map<Rule, FutureTask<@Nullable String>> basicTests = new EnumMap<>(Rule.class);
+    private final Judge judge;
     private boolean played;
+    private boolean cut;
     private @Nullable Schedules schedules;
     private final Store store;
     private final Settings settings;
@@ -75,6 +70,7 @@ public final class ScenarioRunner implements AutoCloseable {
         this.findings = findings;
         this.progress = progress;
         lag = settings.clock().isVirtual() ? null : new LagMeter();
+        judge = new Judge(settings, clients, store instanceof PlainStore, lag);
     }
 
     public void playAll() throws Exception {
@@ -104,21 +100,28 @@ public final class ScenarioRunner implements AutoCloseable {
             return;
         }
         // Skip the fixed scenarios with a hand-over if the backend has none, because they test nothing else.
-        List<Scenario> corpus = Scenario.corpus().stream()
-                .filter(s -> clients.guarantees().outlivesClient()
-                        || s.steps().stream().noneMatch(step -> step.kind() == Step.Kind.ADOPT))
-                .toList();
+        Predicate<Scenario> applies = s -> clients.guarantees().outlivesClient()
+                || s.find(Step.Kind.ADOPT, Step.Kind.ADOPT_LONG).isEmpty();
+        List<Scenario> corpus = Scenario.corpus().stream().filter(applies).toList();
         List<Scenario> planned = new ArrayList<>(corpus);
-        planned.addAll(ScenarioGenerator.backendCalls().generate(settings.seed(), settings.scenarios()));
+        planned.addAll(generated(settings.seed(), settings.scenarios()));
+        Tours.of(clients.stage()).stream()
+                // Only the leases' tour of a backend without hand-over still tests something.
+                .filter(applies.or(s -> s.find(Step.Kind.LEASES).isPresent()))
+                .forEach(tour -> planned.add(forThisStore(tour)));
         List<Scenario> all = playable(planned);
         List<Task> alongside = new ArrayList<>();
-        if (waitsMostly()) {
+        // Scenarios mostly wait for leases to expire, which leaves room for these tests.
+        if (settings.alone() && !settings.clock().isVirtual()) {
             settings.asked().stream()
                     .filter(BasicRules::has)
                     .forEach(rule -> basicTests.put(
                             rule,
                             new FutureTask<>(() -> BasicRules.broken(rule, store, settings, clients.guarantees()))));
             alongside.add(() -> basicTests.values().forEach(FutureTask::run));
+        }
+        if (!cut && settings.asked().stream().anyMatch(Cuts::has) && clients.hasViews()) {
+            alongside.add(this::playCutsNow);
         }
         Schedules players = settings.withProcesses() ? schedules() : null;
         if (players != null) {
@@ -150,12 +153,23 @@ public final class ScenarioRunner implements AutoCloseable {
         closeProcesses();
     }
 
+    private List<Scenario> generated(long seed, int count) {
+        return ScenarioGenerator.backendCalls().generate(seed, count).stream()
+                .map(this::forThisStore)
+                .toList();
+    }
+
+    /** In a shared store only the fixed scenarios leave marks, or make listings, which can scan the whole store. */
+    private Scenario forThisStore(Scenario scenario) {
+        return settings.alone() ? scenario : scenario.without(Step.Kind.ADVANCE, Step.Kind.LIST);
+    }
+
     /** Keeps generating with new seeds for the requested extra time. */
     private void playExtraTime() throws Exception {
         long until = System.nanoTime() + settings.longer().toNanos();
         long next = settings.seed() + Math.max(settings.scenarios(), 1_000);
         while (System.nanoTime() < until) {
-            List<Scenario> raw = ScenarioGenerator.backendCalls().generate(next, 120);
+            List<Scenario> raw = generated(next, 120);
             play(raw, settings.delays().shortLease(clients.guarantees(), 1));
             Schedules players = schedules;
             if (players != null) {
@@ -186,7 +200,7 @@ public final class ScenarioRunner implements AutoCloseable {
                             && clients.guarantees().outlivesClient())
                     || (rule.scope == Rule.Scope.HOLD_UP && findings.holdsUp());
             // Skip the rules with dedicated tests, and rule 4.7 if refusals never report a remaining time.
-            applies &= !FaultRules.has(rule) && !LostResponseRules.has(rule);
+            applies &= !FaultRules.has(rule) && !LostResponseRules.has(rule) && !FeatureRules.has(rule);
             applies &= rule != Rule.R4_7 || findings.tries(Rule.R4_4) == 0;
             if (applies && !BasicRules.has(rule) && findings.tries(rule) == 0) {
                 missing.add(rule);
@@ -214,7 +228,7 @@ public final class ScenarioRunner implements AutoCloseable {
         List<Scenario> all = playable(scenarios);
         if (settings.clock().isVirtual()) {
             for (Scenario each : all) {
-                checkAndRecord(each, lease, run(each, lease, clients.here()));
+                playAndRecord(each, lease, clients.here());
             }
             return;
         }
@@ -222,7 +236,7 @@ public final class ScenarioRunner implements AutoCloseable {
         List<Scenario> together = new ArrayList<>();
         List<Scenario> faulty = new ArrayList<>();
         for (Scenario each : all) {
-            (store.faults().isPresent() && hasFaults(each) ? faulty : together).add(each);
+            (store.faults().isPresent() && Judge.hasFaults(each) ? faulty : together).add(each);
         }
         List<Place> places = new ArrayList<>();
         for (int i = 0; i < workers(); i++) {
@@ -244,7 +258,7 @@ public final class ScenarioRunner implements AutoCloseable {
                 for (int at = next.getAndIncrement();
                         at < all.size() && !enough.getAsBoolean();
                         at = next.getAndIncrement()) {
-                    checkAndRecord(all.get(at), lease, run(all.get(at), lease, place));
+                    playAndRecord(all.get(at), lease, place);
                 }
             });
         }
@@ -267,52 +281,51 @@ public final class ScenarioRunner implements AutoCloseable {
         return done == null ? BasicRules.broken(rule, store, settings, clients.guarantees()) : Parallel.result(done);
     }
 
-    /** Whether scenarios mostly wait for expiry, which leaves room to run the {@link BasicRules} tests alongside. */
-    public boolean waitsMostly() {
-        Duration freed = clients.guarantees().freedWithin(settings.delays().shortLease(clients.guarantees(), 1));
-        return settings.alone()
-                && !settings.clock().isVirtual()
-                && freed.compareTo(settings.delays().shortLease().multipliedBy(SLOW_EXPIRY_FACTOR)) >= 0;
-    }
-
-    private static boolean hasFaults(Scenario scenario) {
-        return scenario.steps().stream().map(Step::kind).anyMatch(FAULTS::contains);
-    }
-
-    private History run(Scenario scenario, Duration lease, Place at) throws InterruptedException {
-        String names = settings.prefix() + UUID.randomUUID().toString().substring(0, 8) + "-";
-        return new RawPlayer(at.clients(), at.store(), settings.clock(), lease, names, at.faults(), lag).play(scenario);
-    }
-
     /** Plays one scenario with these clients, without faults and without recording it. */
     History play(Scenario scenario, Duration lease, List<LockBackend> players) throws InterruptedException {
-        return run(scenario, lease, new Place(store, players, null));
+        return judge.player(scenario, lease, new Place(store, players, null)).play();
     }
 
     Verdict check(History history) {
-        Guarantees g = clients.guarantees();
-        long late = lag == null ? 0 : lag.during(history);
-        LongUnaryOperator freed =
-                lease -> g.freedWithin(Duration.ofNanos(lease)).toNanos() + late;
-        return Checker.check(history, freed, g.quarantines());
+        return judge.check(history);
     }
 
-    private synchronized void checkAndRecord(Scenario scenario, Duration lease, History history) {
-        Verdict verdict = check(history);
-        findings.causes().add(history, verdict, this::check);
-        findings.addScenario(scenario, lease, history, verdict);
-        unexpectedException(scenario, history)
+    /** Returns whether the scenario exercised a rule. */
+    private boolean playAndRecord(Scenario scenario, Duration lease, Place at) throws InterruptedException {
+        Played played = judge.play(scenario, lease, at);
+        History history = played.history();
+        findings.causes().add(history, played.verdict(), this::check);
+        // The calls of a cut are meant to fail, so they stay out of the statistics.
+        boolean isCut = scenario.find(Step.Kind.CUT, Step.Kind.STALL).isPresent();
+        findings.addScenario(scenario, lease, history, played.verdict(), !isCut);
+        Judge.unexpectedException(scenario, history)
                 .ifPresent(finding -> findings.addSuspect(new Failure(scenario, lease, finding, history)));
+        return !played.verdict().tries().isEmpty();
     }
 
-    /** An eviction may end a connection, so a scenario with one may have exceptions. */
-    private static Optional<Finding> unexpectedException(Scenario scenario, History history) {
-        if (hasFaults(scenario) || scenario.steps().stream().anyMatch(step -> step.kind() == Step.Kind.EVICT)) {
-            return Optional.empty();
+    /** Plays the {@link Cuts}, unless they ran alongside the scenarios. */
+    public void playCuts() throws Exception {
+        if (!cut && settings.replay() == null && store.faults().isPresent()) {
+            progress.phase("calls that are cut", this::playCutsNow);
+            clients.close();
         }
-        return history.unanswered().entrySet().stream()
-                .findFirst()
-                .map(each -> new Finding(Rule.R0_4, Step.word(each.getKey()) + " threw " + each.getValue()));
+    }
+
+    private void playCutsNow() throws Exception {
+        cut = true;
+        Duration lease = settings.delays().shortLease(clients.guarantees(), 1);
+        List<Place> places = clients.forCuts();
+        Queue<String> scripts = new ConcurrentLinkedQueue<>(
+                Cuts.scripts(clients.stage(), places.get(0).clients().get(0)));
+        Parallel.run(places.stream()
+                .<Task>map(place -> () -> {
+                    boolean proxied = place.faults() != null
+                            && !place.faults().clientProxies().isEmpty();
+                    for (String script = scripts.poll(); script != null; script = scripts.poll()) {
+                        Cuts.play(script, proxied, each -> playAndRecord(each, lease, place));
+                    }
+                })
+                .toList());
     }
 
     /** Returns a scenario in which a healthy store threw, and throws again with new clients; null if there is none. */
@@ -330,7 +343,7 @@ public final class ScenarioRunner implements AutoCloseable {
     public void showLostUpdate() throws InterruptedException {
         Scenario scenario = Scenario.parse(
                 "", "acquire 0 a; read 0 a; edge 40; acquire 1 a; read 1 a; write 1 a; release 1 a; write 0 a");
-        History history = run(scenario, settings.delays().shortLease(clients.guarantees(), 1), clients.here());
+        History history = play(scenario, settings.delays().shortLease(clients.guarantees(), 1), clients.ofWorker(0));
         if (check(history).breaks(Rule.R5_6)) {
             List<Event> events = history.events();
             long resumed = events.get(events.size() - 1).invoked();
@@ -367,10 +380,11 @@ public final class ScenarioRunner implements AutoCloseable {
 
     private void playProcesses(List<Scenario> all, long until) throws Exception {
         Schedules players = schedules();
-        if (players == null) {
+        if (players == null || findings.tooSlow() != null) {
             return;
         }
         try {
+            requireFastStore(players.lease());
             players.play(
                     all,
                     until,
@@ -378,9 +392,24 @@ public final class ScenarioRunner implements AutoCloseable {
             findings.describeProcesses(findings.playedSchedules() + " schedules of three clients, leases of "
                     + players.lease().toMillis() + " ms");
             printNewFailures();
+        } catch (Processes.TooSlow e) {
+            findings.setTooSlow(String.valueOf(e.getMessage()));
         } catch (Processes.NoCommonClock e) {
             findings.describeProcesses("not checked: processes on this machine do not share a monotonic clock");
         }
+    }
+
+    /** With a slower store, a client process could not even connect. */
+    private void requireFastStore(Duration lease) throws InterruptedException, Processes.TooSlow {
+        try (LockBackend client = store.connect()) {
+            for (int tries = 0; tries < 5; tries++) {
+                History calls = play(Scenario.parse("", "acquire 0 a"), lease, List.of(client));
+                if (calls.events().stream().allMatch(e -> e.returned() - e.invoked() < lease.toNanos() / 5)) {
+                    return;
+                }
+            }
+        }
+        throw new Processes.TooSlow(lease);
     }
 
     private @Nullable Schedules schedules() throws IOException {
@@ -404,19 +433,16 @@ public final class ScenarioRunner implements AutoCloseable {
         return players;
     }
 
-    record Played(History history, Verdict verdict) {}
-
     Played again(Scenario candidate, Failure failure) throws IOException, InterruptedException {
         Schedules players = failure.byProcesses() ? schedules() : null;
         if (players != null) {
             History history = players.again(candidate);
             return new Played(history, players.judge(candidate, history));
         }
-        History history = run(candidate, failure.lease(), clients.here());
-        Verdict verdict = check(history);
-        List<Finding> found = new ArrayList<>(verdict.findings());
-        unexpectedException(candidate, history).ifPresent(found::add);
-        return new Played(history, new Verdict(found, verdict.tries()));
+        Played played = judge.play(candidate, failure.lease(), clients.here());
+        List<Finding> found = new ArrayList<>(played.verdict().findings());
+        Judge.unexpectedException(candidate, played.history()).ifPresent(found::add);
+        return new Played(played.history(), new Verdict(found, played.verdict().tries()));
     }
 
     private void closeProcesses() throws Exception {

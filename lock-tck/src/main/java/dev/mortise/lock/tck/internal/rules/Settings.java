@@ -84,12 +84,12 @@ public record Settings(
 
     /**
      * Returns these settings without client processes, and without the rules that need those, store faults, routine
-     * operations, optional features or idle time.
+     * operations, dedicated tests of optional features or idle time.
      */
     public Settings shortened() {
         Set<Rule> rules = EnumSet.copyOf(asked);
         rules.removeIf(rule -> FaultRules.has(rule)
-                || FeatureRules.has(rule)
+                || (FeatureRules.has(rule) && !FeatureRules.isInScenarios(rule))
                 || ClockRules.has(rule)
                 || rule.scope == Rule.Scope.ROUTINE
                 || rule.scope == Rule.Scope.IDLE);

@@ -14,6 +14,7 @@ import dev.mortise.lock.tck.TcpProxy;
 import dev.mortise.lock.tck.internal.model.Delays;
 import dev.mortise.lock.tck.internal.model.Durations;
 import dev.mortise.lock.tck.internal.model.Event;
+import dev.mortise.lock.tck.internal.scenario.Names;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.Collections;
@@ -119,7 +120,7 @@ public final class Trial implements AutoCloseable {
         LockClient client = LockClient.builder(store.connect(seconds(3)))
                 .lease(lease)
                 .callTimeout(timeout)
-                .label("tck")
+                .label("web-1.example:4711:tck")
                 .build();
         closeLater(client);
         return client;
@@ -165,7 +166,7 @@ public final class Trial implements AutoCloseable {
         LockClient client = LockClient.builder(backend)
                 .lease(lease)
                 .callTimeout(quarter.compareTo(timeout) < 0 ? quarter : timeout)
-                .label("tck")
+                .label("web-1.example:4711:tck")
                 .build();
         closeLater(client);
         return client;
@@ -186,7 +187,7 @@ public final class Trial implements AutoCloseable {
     }
 
     public static Claim claim(String name, Duration lease) {
-        return Claim.of(name, "tck~" + UUID.randomUUID(), lease);
+        return Claim.of(name, Names.newOwner(), lease);
     }
 
     static Optional<Grant> tryAcquire(LockBackend backend, String name, Duration lease) throws InterruptedException {

@@ -16,17 +16,25 @@ import dev.mortise.lock.tck.internal.model.History;
 import dev.mortise.lock.tck.internal.model.LagMeter;
 import dev.mortise.lock.tck.internal.model.Resource;
 import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.scenario.Step.Kind;
 import java.time.Duration;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Queue;
 import java.util.UUID;
 import java.util.concurrent.CyclicBarrier;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -40,7 +48,12 @@ public final class RawPlayer {
     private final long lease;
     private final @Nullable Faults faults;
     private final @Nullable LagMeter lag;
-    private final String prefix;
+    private final Scenario scenario;
+    private final Stage stage;
+    private final Observer observer;
+    private final Duration longLease;
+    private final Queue<String> similarOwners = new ArrayDeque<>();
+    private final String ownerStart = UUID.randomUUID().toString().substring(0, 8);
     private final boolean outlivesClient;
     private final Supplier<Resource> resource;
     private final History history = new History();
@@ -53,6 +66,10 @@ public final class RawPlayer {
     private final Map<String, List<ClaimAttempt>> granted = new HashMap<>();
     private final Map<String, Heir> heirs = new HashMap<>();
     private long late;
+    /** The cut of the current step. */
+    private @Nullable Cut cut;
+
+    private boolean wasCut;
     private volatile @Nullable HoldUp hold;
 
     /** A period in which the store blocks the requests for one name. */
@@ -94,13 +111,14 @@ public final class RawPlayer {
     private static final class ClaimAttempt {
         final int number;
         final int client;
-        final Claim claim;
+        Claim claim;
 
         @Nullable
         Grant grant;
 
         boolean released;
         boolean unanswered;
+        boolean detached;
 
         ClaimAttempt(int number, int client, Claim claim) {
             this.number = number;
@@ -119,62 +137,168 @@ public final class RawPlayer {
      * @param lag measures the delay by which a claim may end late; null in virtual time
      */
     public RawPlayer(
+            Scenario scenario,
             List<LockBackend> clients,
             Store store,
-            Clock clock,
-            Duration lease,
-            String prefix,
-            @Nullable Faults faults,
-            @Nullable LagMeter lag) {
-        this(clients, store, clock, lease, prefix, faults, lag, Resource::new);
-    }
-
-    /** Creates a player with a given resource, which the kit's own tests use to supply a faulty one. */
-    public RawPlayer(
-            List<LockBackend> clients,
-            Store store,
+            Stage stage,
             Clock clock,
             Duration lease,
             String prefix,
             @Nullable Faults faults,
             @Nullable LagMeter lag,
             Supplier<Resource> resource) {
+        this.scenario = scenario;
+        this.stage = stage;
+        int last = scenario.steps().stream().mapToInt(Step::name).max().orElse(0);
+        // A Store need not cope with unusual names.
+        List<String> names = scenario.find(Kind.NAMES)
+                .filter(step -> scenario.find(Kind.EVICT, Kind.HOLD_UP).isEmpty())
+                .map(step -> pick(Names.similar(prefix, stage.alone()), step))
+                .orElse(IntStream.rangeClosed(0, last)
+                        .mapToObj(i -> prefix + (char) ('a' + i))
+                        .toList());
+        observer = new Observer(clients, stage, clock, history, prefix, names);
+        scenario.find(Kind.OWNERS).ifPresent(step -> similarOwners.addAll(pick(Names.OWNERS, step)));
+        longLease = scenario.find(Kind.LEASES)
+                .map(step -> pick(stage.longLeases(), step))
+                .orElse(stage.longLeases().get(0));
         this.resource = resource;
         this.lag = lag;
         this.clients = clients;
         this.store = store;
         this.clock = clock;
         this.lease = lease.toNanos();
-        this.prefix = prefix;
         this.faults = faults;
         this.outlivesClient = clients.get(0).guarantees().outlivesClient();
     }
 
+    private static <T> T pick(List<T> all, Step step) {
+        return all.get(Math.floorMod(step.amount(), all.size()));
+    }
+
+    /** Whether the request that a step {@code cut} or {@code stall} names was sent. */
+    public boolean wasCut() {
+        return wasCut;
+    }
+
+    /** What a step {@code names}, {@code owners} or {@code leases} has selected. */
+    public String selection(Kind kind) {
+        List<String> texts = kind == Kind.NAMES
+                ? observer.names()
+                : pick(Names.OWNERS, scenario.find(kind).orElseThrow());
+        return kind == Kind.LEASES
+                ? "a lease of " + longLease
+                : "the " + Step.word(kind) + " "
+                        + texts.stream().map(Names::show).toList();
+    }
+
     /** Plays the scenario, then ends its faults and releases its claims. */
-    public History play(Scenario scenario) throws InterruptedException {
+    public History play() throws InterruptedException {
         try {
+            Step before = null;
             for (Step step : scenario.steps()) {
                 if (clock.isVirtual()) {
                     clock.sleepUntil(clock.now() + 1_000); // Give consecutive steps distinct times.
                 }
-                play(step);
+                if (faults != null && before != null && (before.kind() == Kind.CUT || before.kind() == Kind.STALL)) {
+                    playCut(before, step, faults);
+                } else {
+                    play(step);
+                }
+                if (scenario.find(Kind.WATCH).isPresent() && step.kind() != Kind.LOSE && hold == null) {
+                    watch((step.client() + history.events().size()) % clients.size());
+                }
+                before = step;
             }
         } finally {
             try {
                 endHoldUp();
             } finally {
                 heal();
-                tries.values().forEach(list -> list.forEach(this::cleanUp));
+                Stream.concat(tries.values().stream(), granted.values().stream())
+                        .flatMap(List::stream)
+                        .distinct()
+                        .forEach(this::cleanUp);
             }
         }
         return history;
     }
 
+    private void watch(int client) {
+        for (int name :
+                scenario.steps().stream().mapToInt(Step::name).distinct().toArray()) {
+            observer.holder(client, observer.names().get(name));
+            observer.readMark(client, observer.names().get(name));
+        }
+        if (stage.alone()) {
+            observer.list(client, observer.prefix(), 0);
+        }
+    }
+
+    private void playCut(Step how, Step step, Faults faults) throws InterruptedException {
+        String name = observer.names().get(step.name());
+        ClaimAttempt rival = attempt(1, name, longLease);
+        Runnable rivalsAdvance = observer.advance(1, name, 0);
+        List<Event> rivals = new ArrayList<>();
+        BooleanSupplier lost = how.amount() == 0 ? faults.loseReply() : () -> false;
+        Cut begun = new Cut(how, faults.clientProxies(), part(100), returned -> {
+            switch (step.kind()) {
+                case ADVANCE -> rivalsAdvance.run();
+                case HOLDER ->
+                    returned.completeOnTimeout(true, stage.timeout().toNanos(), TimeUnit.NANOSECONDS)
+                            .join();
+                case LIST, MARK -> {}
+                default -> rivals.add(acquireAfterLease(rival));
+            }
+        });
+        cut = begun;
+        try {
+            play(step);
+        } finally {
+            wasCut = begun.settle() || lost.getAsBoolean();
+            cut = null;
+            heal();
+        }
+        for (Event event : rivals) {
+            tries(1, name).add(rival);
+            recordAcquire(rival, event);
+        }
+    }
+
+    /** Retries until the lease, and a quarantine after it, must have ended. A refusal leaves nothing of the owner. */
+    private Event acquireAfterLease(ClaimAttempt rival) {
+        long freed =
+                clients.get(0).guarantees().freedWithin(Duration.ofNanos(lease)).toNanos();
+        long latest = clock.now() + 2 * freed + part(1000);
+        LockSupport.parkNanos(part(900));
+        while (true) {
+            Event event = acquireNow(rival, Op.ACQUIRE);
+            if (event.outcome() != Outcome.REFUSED || clock.now() > latest) {
+                return event;
+            }
+            rival.claim = claim(rival.claim.name(), longLease);
+            observer.attempts().put(rival.claim.owner(), rival.number);
+            LockSupport.parkNanos(part(50));
+        }
+    }
+
     private void play(Step step) throws InterruptedException {
         int client = step.client();
-        String name = prefix + (char) ('a' + step.name());
+        String name = observer.names().get(step.name());
+        Duration length = step.kind() == Kind.ACQUIRE_LONG || step.kind() == Kind.ADOPT_LONG
+                ? longLease
+                : Duration.ofNanos(lease);
         switch (step.kind()) {
-            case ACQUIRE -> acquire(client, name);
+            case ACQUIRE, ACQUIRE_LONG -> acquire(attempt(client, name, length));
+            case HAND_OFF -> last(tries(client, name), 0).ifPresent(this::handOff);
+            case DETACH ->
+                last(grants(client, name), 0)
+                        .filter(t -> outlivesClient && !t.released)
+                        .ifPresent(this::detach);
+            case ADVANCE -> observer.advance(client, name, step.amount()).run();
+            case MARK -> observer.readMark(client, name);
+            case HOLDER -> observer.holder(client, name);
+            case LIST -> observer.list(client, name, step.amount());
             case AGAIN ->
                 last(tries(client, name), 0)
                         .filter(t -> (t.grant != null || t.unanswered) && !t.released)
@@ -184,17 +308,18 @@ public final class RawPlayer {
             case RELEASE -> last(tries(client, name), step.amount()).ifPresent(this::release);
             case FOREIGN_RELEASE -> foreignRelease(client, name);
             case FOREIGN_RENEW -> last(granted(name), 0).ifPresent(t -> foreignRenew(client, t));
-            case ADOPT -> last(granted(name), 0).ifPresent(t -> adopt(client, t, t.grant));
+            case FOREIGN_ADOPT -> last(granted(name), 0).ifPresent(t -> foreignAdopt(client, t.grant));
+            case ADOPT, ADOPT_LONG -> last(granted(name), 0).ifPresent(t -> adopt(client, t, t.grant, length));
             case ADOPT_AGAIN -> {
                 Heir heir = heirs.get(name);
-                if (heir != null && !heir.heir.released) {
+                if (heir != null && !heir.heir.released && !heir.heir.detached) {
                     adopt(heir);
                 }
             }
             case ADOPT_SECOND -> {
                 Heir heir = heirs.get(name);
                 if (heir != null) {
-                    adopt(client, heir.former, heir.held);
+                    adopt(client, heir.former, heir.held, length);
                 }
             }
             case RACE -> race(name);
@@ -242,34 +367,77 @@ public final class RawPlayer {
         return at < 0 ? Optional.empty() : Optional.of(list.get(at));
     }
 
-    private Claim claim(String name) {
-        return Claim.of(name, "tck~" + UUID.randomUUID(), Duration.ofNanos(lease));
+    private static Claim claim(String name, Duration length) {
+        return Claim.of(name, Names.newOwner(), length);
     }
 
-    private void acquire(int client, String name) {
-        ClaimAttempt made = new ClaimAttempt(attempts.getAndIncrement(), client, claim(name));
-        tries(client, name).add(made);
+    private ClaimAttempt attempt(int client, String name, Duration length) {
+        String ending = similarOwners.poll();
+        Claim claim = ending == null ? claim(name, length) : Claim.of(name, ownerStart + ending, length);
+        ClaimAttempt made = new ClaimAttempt(attempts.getAndIncrement(), client, claim);
+        observer.attempts().put(claim.owner(), made.number);
+        return made;
+    }
+
+    private void acquire(ClaimAttempt made) {
+        tries(made.client, made.claim.name()).add(made);
         recordAcquire(made, acquireNow(made, Op.ACQUIRE));
     }
 
     private Event acquireNow(ClaimAttempt of, Op op) {
         long invoked = clock.now();
-        Event event;
         try {
-            Attempt attempt = clients.get(of.client).acquire(of.claim, Duration.ZERO);
-            long returned = clock.now();
-            Optional<Grant> grant = attempt.grant();
-            event = event(of, op, grant.isPresent() ? Outcome.DONE : Outcome.REFUSED, invoked, returned)
-                    .value(attempt.rest().map(Duration::toNanos).orElse(-1L));
-            if (grant.isPresent()) {
-                event = granted(event, grant.get());
-                of.grant = grant.get();
-            }
+            return answered(of, op, clients.get(of.client).acquire(of.claim, Duration.ZERO), invoked);
         } catch (RuntimeException | InterruptedException e) {
-            event = unknown(of, op, invoked, e);
             of.unanswered = true;
+            return unknown(of, op, invoked, e);
         }
-        return event;
+    }
+
+    private Event answered(ClaimAttempt of, Op op, Attempt attempt, long invoked) {
+        Optional<Grant> grant = attempt.grant();
+        Event event = event(of, op, grant.isPresent() ? Outcome.DONE : Outcome.REFUSED, invoked, clock.now())
+                .value(attempt.rest().map(Duration::toNanos).orElse(-1L));
+        grant.ifPresent(got -> of.grant = got);
+        return grant.map(got -> granted(event, got)).orElse(event);
+    }
+
+    private void handOff(ClaimAttempt of) {
+        ClaimAttempt next = attempt(of.client, of.claim.name(), of.claim.lease());
+        List<Attempt> passed = new ArrayList<>();
+        of.released = true;
+        Event release =
+                release(of, Op.RELEASE, () -> clients.get(of.client).release(of.claim, next.claim, passed::add));
+        history.add(release);
+        if (!passed.isEmpty() || release.outcome() == Outcome.UNKNOWN) {
+            next.unanswered = passed.isEmpty();
+            tries(of.client, of.claim.name()).add(next);
+            recordAcquire(
+                    next,
+                    passed.isEmpty()
+                            ? event(next, Op.ACQUIRE, Outcome.UNKNOWN, release.invoked(), release.returned())
+                            : answered(next, Op.ACQUIRE, passed.get(0), release.invoked()));
+        }
+    }
+
+    /** The client never uses a ticket's claim again. The store may restart its lease. */
+    private void detach(ClaimAttempt of) {
+        Grant before = of.grant;
+        renew(of.client, List.of(of));
+        Grant renewed = of.grant;
+        if (renewed == null || renewed.equals(before)) {
+            return;
+        }
+        long invoked = clock.now();
+        try {
+            clients.get(of.client).detached(renewed);
+            history.add(event(of, Op.DETACH, Outcome.DONE, invoked, clock.now()));
+            of.detached = true;
+            tries(of.client, of.claim.name()).remove(of);
+        } catch (RuntimeException e) {
+            history.add(unknown(of, Op.DETACH, invoked, e));
+            release(of);
+        }
     }
 
     private void recordAcquire(ClaimAttempt of, Event event) {
@@ -292,6 +460,7 @@ public final class RawPlayer {
         if (event.outcome() == Outcome.DONE && before != null && after != null && before.token() != after.token()) {
             // A new token means a new claim. It has the same owner, so later steps apply to the new claim.
             ClaimAttempt other = new ClaimAttempt(attempts.getAndIncrement(), of.client, of.claim);
+            observer.attempts().put(of.claim.owner(), other.number);
             other.grant = after;
             of.grant = before;
             tries(of.client, of.claim.name()).remove(of);
@@ -305,7 +474,7 @@ public final class RawPlayer {
     private void race(String name) throws InterruptedException {
         List<ClaimAttempt> all = new ArrayList<>();
         for (int client = 0; client < clients.size(); client++) {
-            ClaimAttempt made = new ClaimAttempt(attempts.getAndIncrement(), client, claim(name));
+            ClaimAttempt made = attempt(client, name, Duration.ofNanos(lease));
             all.add(made);
             tries(client, name).add(made);
         }
@@ -394,21 +563,30 @@ public final class RawPlayer {
 
     private void release(ClaimAttempt of) {
         of.released = true;
-        history.add(release(of, of.claim, Op.RELEASE));
+        history.add(release(of, Op.RELEASE, () -> clients.get(of.client).release(of.claim)));
     }
 
     private void foreignRelease(int client, String name) {
-        history.add(release(new ClaimAttempt(-1, client, claim(name)), claim(name), Op.FOREIGN_RELEASE));
+        Claim claim = claim(name, Duration.ofNanos(lease));
+        history.add(release(
+                new ClaimAttempt(-1, client, claim),
+                Op.FOREIGN_RELEASE,
+                () -> clients.get(client).release(claim)));
     }
 
-    private Event release(ClaimAttempt of, Claim claim, Op op) {
+    private Event release(ClaimAttempt of, Op op, BooleanSupplier call) {
         long invoked = clock.now();
         try {
-            boolean live = clients.get(of.client).release(claim);
+            // A resent release finds that its first attempt has ended the claim.
+            boolean live = call.getAsBoolean() || (cut != null && isFirstRelease(of, invoked));
             return event(of, op, live ? Outcome.DONE : Outcome.REFUSED, invoked, clock.now());
         } catch (RuntimeException e) {
             return unknown(of, op, invoked, e);
         }
+    }
+
+    private boolean isFirstRelease(ClaimAttempt of, long now) {
+        return of.grant != null && now - of.grant.since() < of.grant.lease().toNanos();
     }
 
     private void foreignRenew(int client, ClaimAttempt of) {
@@ -416,7 +594,12 @@ public final class RawPlayer {
         if (grant == null) {
             return;
         }
-        Grant forged = claim(grant.name()).granted(grant.lease(), grant.token(), grant.since());
+        // The owner of a refused attempt may be similar to the holder's.
+        Claim claim = last(tries(client, grant.name()), 0)
+                .filter(refused -> refused.grant == null && !refused.unanswered)
+                .map(refused -> refused.claim)
+                .orElse(claim(grant.name(), grant.claim().lease()));
+        Grant forged = claim.granted(grant.lease(), grant.token(), grant.since());
         ClaimAttempt foreign = new ClaimAttempt(-1, client, forged.claim());
         long invoked = clock.now();
         try {
@@ -430,12 +613,28 @@ public final class RawPlayer {
         }
     }
 
-    private void adopt(int client, ClaimAttempt former, @Nullable Grant held) {
+    private void foreignAdopt(int client, @Nullable Grant held) {
         if (held == null || !outlivesClient) {
             return;
         }
-        ClaimAttempt heir = new ClaimAttempt(attempts.getAndIncrement(), client, claim(held.name()));
-        adopt(new Heir(former, held, heir));
+        Grant forged = claim(held.name(), held.claim().lease()).granted(held.lease(), held.token(), held.since());
+        try {
+            if (clients.get(client)
+                    .adopt(forged, claim(held.name(), Duration.ofNanos(lease)))
+                    .isPresent()) {
+                history.broken(
+                        new History.Finding(Rule.R7_3, "an adopt with the holder's token but another owner succeeded"));
+            }
+        } catch (RuntimeException e) {
+            history.unanswered(Op.ADOPT, e.toString());
+        }
+    }
+
+    private void adopt(int client, ClaimAttempt former, @Nullable Grant held, Duration length) {
+        if (held == null || !outlivesClient) {
+            return;
+        }
+        adopt(new Heir(former, held, attempt(client, held.name(), length)));
     }
 
     private void adopt(Heir heir) {
@@ -456,6 +655,7 @@ public final class RawPlayer {
             }
             history.add(event);
         } catch (RuntimeException e) {
+            to.unanswered = true;
             heirs.put(to.claim.name(), heir);
             history.add(unknown(to, Op.ADOPT, invoked, e).after(heir.former.number));
         }
@@ -504,7 +704,7 @@ public final class RawPlayer {
         long soonest = Long.MAX_VALUE;
         for (ClaimAttempt each : all) {
             Grant grant = each.grant;
-            if (grant != null && !each.released) {
+            if (grant != null && !each.released && each.claim.lease().toNanos() == lease) {
                 long freed =
                         clients.get(0).guarantees().freedWithin(grant.lease()).toNanos();
                 long end = grant.since()
@@ -588,8 +788,8 @@ public final class RawPlayer {
     }
 
     private Event event(ClaimAttempt of, Op op, Outcome outcome, long invoked, long returned) {
-        return Event.of(of.client, of.number, of.claim.name(), op, outcome, invoked, returned)
-                .granted(0, 0, lease)
+        return Event.of(of.client, of.number, observer.label(of.claim.name()), op, outcome, invoked, returned)
+                .granted(0, 0, of.claim.lease().toNanos())
                 .late(late);
     }
 
@@ -605,6 +805,10 @@ public final class RawPlayer {
             }
         } else {
             history.unanswered(op, thrown.toString());
+        }
+        // A delayed request can still execute. The rival's own call must not wait for that.
+        if (cut != null && of.client != 1) {
+            cut.settle();
         }
         return event(of, op, Outcome.UNKNOWN, invoked, clock.now());
     }

@@ -8,8 +8,10 @@ import java.io.InputStreamReader;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
@@ -123,6 +125,18 @@ public record Scenario(
                 whole == null
                         ? null
                         : (fails, stop) -> filter.apply(whole.shrink(some -> fails.test(filter.apply(some)), stop)));
+    }
+
+    /** Returns this scenario without the steps of these kinds. */
+    public Scenario without(Step.Kind... kinds) {
+        return only(EnumSet.complementOf(EnumSet.copyOf(List.of(kinds))));
+    }
+
+    /** The first step of one of these kinds. */
+    public Optional<Step> find(Step.Kind... kinds) {
+        return steps.stream()
+                .filter(step -> List.of(kinds).contains(step.kind()))
+                .findFirst();
     }
 
     public boolean isGenerated() {

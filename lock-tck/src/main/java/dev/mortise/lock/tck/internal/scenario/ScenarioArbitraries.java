@@ -30,10 +30,16 @@ public final class ScenarioArbitraries {
     /** Direct calls to a backend, including calls with stale and foreign claims. */
     public static Arbitrary<List<Step>> backendCalls() {
         return steps(
-                2,
-                12,
+                3,
+                16,
                 List.of(
-                        weighted(28, Kind.ACQUIRE),
+                        weighted(24, Kind.ACQUIRE),
+                        weighted(10, Kind.ACQUIRE_LONG),
+                        weighted(6, Kind.ADOPT_LONG, Kind.DETACH, Kind.HAND_OFF),
+                        weighted(6, Kind.ADVANCE),
+                        weighted(6, Kind.MARK, Kind.HOLDER, Kind.LIST),
+                        weighted(8, Kind.WATCH),
+                        weighted(12, Kind.NAMES, Kind.OWNERS, Kind.LEASES),
                         weighted(10, Kind.RELEASE),
                         weighted(12, Kind.RENEW),
                         weighted(5, Kind.RENEW_ALL),
@@ -41,7 +47,7 @@ public final class ScenarioArbitraries {
                         weighted(7, Kind.WAIT),
                         weighted(9, Kind.EDGE),
                         weighted(4, Kind.EVICT),
-                        weighted(6, Kind.FOREIGN_RELEASE, Kind.FOREIGN_RENEW),
+                        weighted(6, Kind.FOREIGN_RELEASE, Kind.FOREIGN_RENEW, Kind.FOREIGN_ADOPT),
                         weighted(4, Kind.ADOPT, Kind.ADOPT_AGAIN, Kind.ADOPT_SECOND),
                         weighted(2, Kind.RACE),
                         weighted(2, Kind.SLOW, Kind.LOSE, Kind.HOLD_UP),
@@ -114,7 +120,11 @@ public final class ScenarioArbitraries {
             case SLOW -> Arbitraries.of(0, 60, 120);
             case HOLD_UP -> Arbitraries.of(HOLD_UP_OFFSETS);
             case RENEW, RELEASE -> Arbitraries.frequency(Tuple.of(3, 0), Tuple.of(1, 1));
-            case FATE -> below(10);
+            case FATE, LEASES -> below(10);
+            case ADVANCE -> below(MarkModel.Move.values().length);
+            case LIST -> below(2);
+            case NAMES -> below(Names.similar("", false).size());
+            case OWNERS -> below(Names.OWNERS.size());
             default -> Arbitraries.just(0);
         };
     }

@@ -66,8 +66,8 @@ public final class Shrinker {
         if (step.kind().needs('n') && step.name() > 0) {
             all.add(step.with(step.client(), step.name() - 1, step.amount()));
         }
-        if (step.kind().needs('a')
-                && !List.of(Kind.EDGE, Kind.HOLD_UP, Kind.FATE).contains(step.kind())) {
+        if (List.of(Kind.ACQUIRE, Kind.RENEW, Kind.RELEASE, Kind.WAIT, Kind.SLOW, Kind.FAULT, Kind.STOP)
+                .contains(step.kind())) {
             if (step.amount() > 0 && step.kind() != Kind.WAIT && step.kind() != Kind.STOP) {
                 all.add(step.with(step.client(), step.name(), 0));
             }

@@ -17,6 +17,8 @@ public record Step(Kind kind, int client, int name, int amount) {
     public enum Kind {
         /** A new attempt, with a new owner; {@code amount} is the patience. */
         ACQUIRE("cna"),
+        /** As {@link #ACQUIRE}, with a lease that outlasts the scenario. */
+        ACQUIRE_LONG("cn"),
         /** The same attempt, sent again. */
         AGAIN("cn"),
         /**
@@ -27,16 +29,29 @@ public record Step(Kind kind, int client, int name, int amount) {
         RENEW_ALL("c"),
         /** Releases the client's latest attempt, or the one {@code amount} attempts earlier. */
         RELEASE("cna"),
+        /** Releases the client's latest attempt and offers the lock to a new one, in one call. */
+        HAND_OFF("cn"),
         /** A release by an owner that never acquired the lock. */
         FOREIGN_RELEASE("cn"),
         /** A renewal by an owner that never acquired the lock, with the token of the latest grant. */
         FOREIGN_RENEW("cn"),
+        /** An adopt of a grant that has the token of the latest one, but another owner. */
+        FOREIGN_ADOPT("cn"),
         /** The client adopts the latest grant of the name, with a new heir. */
         ADOPT("cn"),
+        ADOPT_LONG("cn"),
+        /** Renews the client's latest grant, and leaves it as a ticket. */
+        DETACH("cn"),
         /** The latest heir repeats its adopt. */
         ADOPT_AGAIN("cn"),
         /** A second heir tries to adopt the grant that the latest heir adopted. */
         ADOPT_SECOND("cn"),
+        /** Advances the mark; {@code amount} is an index into {@link MarkModel.Move}. */
+        ADVANCE("cna"),
+        MARK("cn"),
+        HOLDER("cn"),
+        /** Lists the locks that start with the name, up to {@code amount} unless that is zero. */
+        LIST("cna"),
         /** All clients acquire at the same time. */
         RACE("n"),
         /** An administrator ends the claim. */
@@ -60,6 +75,24 @@ public record Step(Kind kind, int client, int name, int amount) {
         READ("cn"),
         /** The holder writes a value based on its latest read. */
         WRITE("cn"),
+
+        // These four apply to the whole scenario, wherever they stand.
+        /** Reads the holders, the marks and the listing after every step. */
+        WATCH(""),
+        /** Selects the similar names with this index in {@link Names}. */
+        NAMES("a"),
+        /** Selects similar owners for the first two attempts. */
+        OWNERS("a"),
+        /** Selects an extreme length for the long leases. */
+        LEASES("a"),
+
+        /** Drops the response to this request of the next step, counted from 1. Zero lets the {@code Faults} choose. */
+        CUT("a"),
+        /**
+         * Delays this request of the next step or, if negative, its response. Meanwhile the lease ends, and client 1
+         * acquires the lock or advances the mark.
+         */
+        STALL("a"),
 
         // The remaining kinds apply only to clients with an engine.
         /** Kills the client's process and starts a replacement. */

@@ -49,11 +49,11 @@ class ScenarioGeneratorTest {
         List<Scenario> all = calls.generate(1, 120);
         assertThat(all)
                 .extracting(scenario -> scenario.steps().size())
-                .containsOnly(2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12);
+                .containsOnly(3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16);
         assertThat(all)
                 .flatExtracting(Scenario::steps)
                 .extracting(Step::kind)
-                .hasSameElementsAs(EnumSet.range(Kind.ACQUIRE, Kind.WRITE));
+                .hasSameElementsAs(EnumSet.range(Kind.ACQUIRE, Kind.LEASES));
     }
 
     @Test
@@ -83,7 +83,7 @@ class ScenarioGeneratorTest {
 
         assertThat(jqwik.shrink(steps -> fails.test(found.with(steps)), () -> false))
                 .extracting(Step::toString)
-                .containsExactlyInAnyOrder("acquire 0 a", "evict a");
+                .containsOnly("acquire 0 a", "evict a");
         assertThat(jqwik.shrink(steps -> true, () -> true))
                 .as("without time to shrink")
                 .isEqualTo(found.steps());

@@ -1,0 +1,115 @@
+package dev.mortise.lock.tck.internal.scenario;
+
+import dev.mortise.lock.spi.Claim;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.Base64;
+import java.util.List;
+import java.util.UUID;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+
+/** Lock names and owner ids that stores are known to confuse or reject. */
+public final class Names {
+    private static final String PRINTABLE =
+            IntStream.rangeClosed('!', '~').mapToObj(Character::toString).collect(Collectors.joining());
+
+    /** The endings of two owner ids, which must differ. Eight characters come before them. */
+    static final List<List<String>> OWNERS = List.of(
+            List.of("x".repeat(Claim.LONGEST_OWNER - 9) + "a", "x".repeat(Claim.LONGEST_OWNER - 9) + "b"),
+            List.of(PRINTABLE + "a", PRINTABLE + "b"),
+            List.of("a", "A"),
+            List.of("ab", "a"),
+            List.of("a", "ab"),
+            List.of("a:1", "a"),
+            List.of("a/1", "a"),
+            List.of("a|1", "a"),
+            List.of("a,1", "a"),
+            List.of("ab", "a%"),
+            List.of("ab", "a_"),
+            List.of("ab", "a*"),
+            List.of("Aa", "BB"));
+
+    private static final String[][] ENDS = {
+        {"n", "N"}, // case
+        {"\u00e4", "\u00c4"},
+        {"stra\u00dfe", "strasse"}, // equal in many collations
+        {"i", "\u0131"},
+        {"e\u0301", "\u00e9"}, // composed and decomposed
+        {"e", "\u00e9"},
+        {"A", "\uff21"}, // full width
+        {"n", "n ", " n"}, // padded comparison
+        {"n", "n\t", "n\n"},
+        {"n", "n\u0000"}, // end of a C string
+        {"n\u0000a", "n\u0000b"},
+        {"n", "n\u200b"}, // zero width
+        {"n/a", "n//a", "n/a/"}, // paths
+        {"n/../n", "n"},
+        {"n", "n:fence", "n:token"}, // the keys that a backend may keep beside a lock
+        {"n%", "n%25"}, // encodings
+        {"n%20", "n "},
+        {"n+", "n "},
+        {"n_", "n*", "nx"}, // patterns
+        {"n%", "n?", "nx"},
+        {"n.", "n[x]", "nx"},
+        {"n:a", "n;a"},
+        {"{n}a", "{n}b"}, // hash tags
+        {"Aa", "BB"}, // equal String.hashCode
+        {"AaAa", "BBBB"},
+        {"\ud83d\udd12", "\ud83d\udd13"}, // beyond 16 bits
+        {".", "..", "/"},
+        {"''", "--", "%s"},
+        {"$1", "{}", "null"},
+        {"\r\n", "\u0001", "\u007f"},
+        {"\u0085", "\u2028", "\ufeff"},
+        {"\uffff", "\uffffa", "\u05d0\u202e"},
+    };
+
+    private Names() {}
+
+    /** An id as a client creates it, with a default label. Test setups recognize the kit's requests by "tck~". */
+    public static String newOwner() {
+        UUID random = UUID.randomUUID();
+        ByteBuffer bytes = ByteBuffer.allocate(16)
+                .putLong(random.getMostSignificantBits())
+                .putLong(random.getLeastSignificantBits());
+        return "web-1.example:4711:tck~"
+                + Base64.getUrlEncoder().withoutPadding().encodeToString(bytes.array());
+    }
+
+    /** Groups of three names that must be different locks. If the kit has the store to itself, some lack the prefix. */
+    static List<List<String>> similar(String prefix, boolean alone) {
+        List<List<String>> all = new ArrayList<>();
+        for (String[] ends : ENDS) {
+            all.add(List.of(prefix + ends[0], prefix + ends[1], prefix + (ends.length > 2 ? ends[2] : "c")));
+        }
+        // Each punctuation mark, as an ending and between a parent and its child.
+        for (char mark : PRINTABLE.replaceAll("\\p{Alnum}", "").toCharArray()) {
+            all.add(List.of(prefix + "n" + mark + "0", prefix + "n", prefix + "n" + mark));
+        }
+        // Around the usual widths of a column, and the longest name of a mark and of a lock.
+        for (int length : new int[] {32, 63, 64, 128, 191, 192, 254, 255, 256, 499, Claim.LONGEST_NAME - 1}) {
+            String same = prefix + "x".repeat(Math.max(1, length - prefix.length()));
+            all.add(List.of(same + "a", same + "b", same));
+        }
+        for (int length : new int[] {MarkModel.LONGEST_NAME, Claim.LONGEST_NAME}) {
+            int room = length - prefix.length();
+            all.add(List.of(
+                    prefix + "/".repeat(room),
+                    prefix + "\u00e9".repeat(room / 2),
+                    prefix + "\ud83d\udd12".repeat(room / 4)));
+        }
+        if (alone) {
+            // The first two of each group have the same PostgreSQL hashtext.
+            all.add(List.of("n744", "n171856", "\u0000"));
+            all.add(List.of("n48966", "n117568", " "));
+        }
+        return all;
+    }
+
+    public static String show(String name) {
+        String text = Claim.printable(name);
+        return "'" + (text.length() <= 60 ? text : text.substring(0, 20) + "..." + text.substring(text.length() - 20))
+                + "' (" + name.length() + " characters)";
+    }
+}
