@@ -132,7 +132,7 @@ public interface LockBackend extends AutoCloseable {
      * heir gets the lock ahead of every waiter, with its own lease and a new, larger token. After that, a renewal or
      * release by the former owner has no effect on the lock.
      *
-     * <p>The call is idempotent per heir: one that has already taken over gets the same token again, and its lease
+     * <p>The call is idempotent per heir: one whose claim is still live gets the same token again, and its lease
      * restarts. After an unknown outcome, the client retries with the same heir.
      *
      * <p>The client calls this only if the backend declares {@link Guarantees#outlivesClient()}.

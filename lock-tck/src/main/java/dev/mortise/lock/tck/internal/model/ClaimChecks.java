@@ -424,7 +424,11 @@ final class ClaimChecks {
             context.tried(Rule.R7_2);
         }
         if (e.outcome() == Outcome.DONE) {
-            if (e.token() != heir.token) {
+            if (heir.possibleEnd < e.invoked()) {
+                context.report(
+                        Rule.R7_5,
+                        "the heir " + heir + " repeated its adopt after its claim had ended, and got the lock");
+            } else if (e.token() != heir.token) {
                 context.report(Rule.R7_2, "the heir " + heir + " repeated its adopt and got token " + e.token());
             }
             extend(heir, e);

@@ -508,7 +508,7 @@ public enum Rule {
             "holder MUST reflect every acquire, adopt and release that was acknowledged before the call, to any client, with the owner, token and remaining time.",
             "Reservations and de-duplication decide by it: a stale read ends a live order, or hides a finished event.",
             Scope.READING,
-            "Does holder read a replica or a cache? Does it return the whole owner id, and detached claims?"),
+            "Does holder read a replica or a cache? Does it return the whole owner id, and detached claims? Do adopt and renew store the heir's own lease?"),
 
     R9_16(
             "Each recipe that the declaration allows MUST work through LockClient.",

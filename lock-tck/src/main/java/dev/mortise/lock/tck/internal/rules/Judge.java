@@ -44,10 +44,13 @@ record Judge(
                     : playCut(scenario, cut.get(), lease, at);
         }
         RawPlayer player = player(scenario, lease, at);
-        History history = player.play();
-        scenario.find(Kind.NAMES)
-                .ifPresent(step -> List.of(Rule.R1_3, Rule.R1_4).forEach(history::tried));
-        scenario.find(Kind.OWNERS).ifPresent(step -> history.tried(Rule.R2_7));
+        History history = confirmed(player.play(), scenario, lease, at);
+        if (scenario.find(Kind.NAMES).isPresent()) {
+            List.of(Rule.R1_3, Rule.R1_4).forEach(history::tried);
+        }
+        if (scenario.find(Kind.OWNERS).isPresent()) {
+            history.tried(Rule.R2_7);
+        }
         Verdict verdict = check(history);
         List<Finding> found = new ArrayList<>(verdict.findings());
         Optional<Finding> first = violation(scenario, history);
@@ -71,6 +74,20 @@ record Judge(
             }
         }
         return new Played(history, new Verdict(found, verdict.tries()));
+    }
+
+    /** A plain lock's client may share one local mutex among several names. New names tell that from a stuck lock. */
+    History confirmed(History first, Scenario scenario, Duration lease, Place at) throws InterruptedException {
+        History history = first;
+        for (int again = 0; plain && again < 2 && hasOnlyWrongRefusals(history); again++) {
+            history = player(scenario, lease, at).play();
+        }
+        return history;
+    }
+
+    private boolean hasOnlyWrongRefusals(History history) {
+        List<Finding> found = check(history).findings();
+        return !found.isEmpty() && found.stream().map(Finding::call).allMatch(call -> call != null && isRefusal(call));
     }
 
     private static Rule ruleOfNames(Rule broken) {

@@ -283,7 +283,8 @@ public final class ScenarioRunner implements AutoCloseable {
 
     /** Plays one scenario with these clients, without faults and without recording it. */
     History play(Scenario scenario, Duration lease, List<LockBackend> players) throws InterruptedException {
-        return judge.player(scenario, lease, new Place(store, players, null)).play();
+        Place at = new Place(store, players, null);
+        return judge.confirmed(judge.player(scenario, lease, at).play(), scenario, lease, at);
     }
 
     Verdict check(History history) {

@@ -88,9 +88,11 @@ final class MarkModel {
         return state.value > call.from && !state.owner.equals(call.owner);
     }
 
-    @Override
-    public synchronized String toString() {
+    synchronized String describe(Call call) {
         return String.join(
-                " or ", states.stream().map(state -> Long.toString(state.value)).toList());
+                " or ",
+                states.stream()
+                        .map(state -> state.value + (state.owner.equals(call.owner) ? ", set by this owner" : ""))
+                        .toList());
     }
 }

@@ -153,8 +153,9 @@ record Observer(
         if (!mark.explains(call, response)) {
             history.broken(new Finding(
                     afterLock ? Rule.R9_2 : Rule.R9_1,
-                    "the mark is " + mark + ", but an advance from " + call.from() + " to " + call.to() + " returned "
-                            + (response.isEmpty() ? "empty" : response.getAsLong()),
+                    (op == Op.MARK ? "a read" : "an advance from " + call.from() + " to " + call.to()) + " returned "
+                            + (response.isEmpty() ? "empty" : response.getAsLong())
+                            + ", but after the earlier calls the mark is " + mark.describe(call),
                     "",
                     event));
         }
