@@ -143,7 +143,7 @@ final class EntityRows {
         return type.isEqual(loaded, stored, factory)
                 || (loaded instanceof BigDecimal exact
                         && stored instanceof BigDecimal rounded
-                        && exact.setScale(rounded.scale(), RoundingMode.HALF_UP).equals(rounded));
+                        && exact.setScale(rounded.scale(), RoundingMode.HALF_UP).compareTo(rounded) == 0);
     }
 
     private void compareCollections(int property, CollectionType type) {
