@@ -96,7 +96,9 @@ class PackagesTest {
         maven.run(project, "-Dmaven.test.skip", "package", "shade:shade");
         for (String kind : LiveBackend.KINDS) {
             try (LiveBackend backend = LiveBackend.start(kind)) {
-                assertThat(PrivateMaven.exec(project, JAVA, "-cp", "target/plain-1.jar", "Demo", backend.uri()))
+                // The fenced file of one store would refuse the tokens of another.
+                Path work = Files.createDirectory(project.resolve(kind));
+                assertThat(PrivateMaven.exec(work, JAVA, "-cp", "../target/plain-1.jar", "Demo", backend.uri()))
                         .containsPattern("token \\d+");
             }
         }
