@@ -5,6 +5,7 @@ import java.sql.SQLException;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.springframework.jdbc.datasource.ConnectionHolder;
 import org.springframework.orm.jpa.EntityManagerHolder;
@@ -39,7 +40,8 @@ final class StaleReads {
                         new Join(method, TransactionSynchronizationManager.getCurrentTransactionIsolationLevel()));
         for (ResourceHolderSupport resource : resources) {
             if (HAS_JDBC && firstJoin && resource instanceof ConnectionHolder holder) {
-                warnOfSnapshot(method, holder);
+                // Spring reflects on this bean, so no signature may name an optional class.
+                warnOfSnapshot(method, holder::getConnection);
             } else if (HAS_JPA && mode != StaleEntities.Mode.OFF && resource instanceof EntityManagerHolder holder) {
                 if (!HAS_HIBERNATE || !StaleEntities.refresh(method, holder, mode, joins)) {
                     warn(method, "the JPA provider is not Hibernate");
@@ -58,9 +60,9 @@ final class StaleReads {
     }
 
     /** The fence detects a stale snapshot, except H2's for each table. SERIALIZABLE protects itself. */
-    private static void warnOfSnapshot(LockedMethod method, ConnectionHolder holder) {
+    private static void warnOfSnapshot(LockedMethod method, Supplier<Connection> holder) {
         try {
-            Connection connection = holder.getConnection();
+            Connection connection = holder.get();
             if (connection.getTransactionIsolation() == Connection.TRANSACTION_REPEATABLE_READ
                     && (!method.isFenced()
                             || connection.getMetaData().getDatabaseProductName().equals("H2"))) {
