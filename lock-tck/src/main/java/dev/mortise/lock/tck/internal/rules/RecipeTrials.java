@@ -42,6 +42,9 @@ final class RecipeTrials {
         if (holder) {
             require(one.once(name, time).run(lease -> {}) == Outcome.RAN, "once did not run");
             require(two.once(name, time).run(lease -> {}) == Outcome.ALREADY_DONE, "once was not remembered");
+        }
+        // The name of a reservation's guard is outside the run's prefix.
+        if (holder && trial.settings().alone()) {
             Reservation made = one.all(trial.newName(), trial.newName())
                     .tryReserve(time)
                     .orElseThrow(() -> new AssertionError("free names were not reserved"));
