@@ -135,6 +135,7 @@ class BorrowedConnectionTest {
             case AGROAL -> {
                 AgroalDataSource agroal = AgroalDataSource.from(new AgroalDataSourceConfigurationSupplier()
                         .connectionPoolConfiguration(settings -> settings.maxSize(1)
+                                .acquisitionTimeout(Duration.ofSeconds(5))
                                 .transactionIntegration(new NarayanaTransactionIntegration(
                                         transactions(), new TransactionSynchronizationRegistryImple()))
                                 .connectionFactoryConfiguration(factory -> factory.jdbcUrl(url))));
@@ -162,9 +163,12 @@ class BorrowedConnectionTest {
     /** Fails if the pool has lost its only connection, for which most pools would wait for ever. */
     private void assertFullCapacity() {
         // HikariCP does not know H2's errors, and finds a dead connection only once it has been idle for half a second.
+        // An Agroal borrower misses a connection that is returned just before it starts to wait, so it must retry.
         await("the pool's connection")
                 .pollInterval(Duration.ofMillis(600))
-                .ignoreExceptionsMatching(e -> kind == TestStore.Kind.H2 && pool instanceof HikariDataSource)
+                .ignoreExceptionsMatching(e -> pool instanceof AgroalDataSource
+                        ? String.valueOf(e.getMessage()).contains("acquisition timeout")
+                        : kind == TestStore.Kind.H2 && pool instanceof HikariDataSource)
                 .pollDelay(Duration.ZERO)
                 .atMost(Duration.ofSeconds(15))
                 .untilAsserted(() -> pool.getConnection().close());
