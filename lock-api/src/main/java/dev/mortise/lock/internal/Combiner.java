@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class Combiner<Q, R> implements AutoCloseable {
     /** A batch must fit in the socket buffers, so that a server that stops reading cannot block its sender. */
-    private static final int BATCH_BYTES = 32 * 1024;
+    public static final int BATCH_BYTES = 32 * 1024;
 
     public interface Sender<Q, R> {
         /**

@@ -1,6 +1,5 @@
 package dev.mortise.lock.etcd;
 
-import dev.mortise.lock.etcd.internal.transport.Call;
 import dev.mortise.lock.etcd.internal.transport.Entry;
 import dev.mortise.lock.etcd.internal.transport.Failures;
 import dev.mortise.lock.etcd.internal.transport.Ops;
@@ -36,11 +35,13 @@ final class Claims {
     private final Settings settings;
     private final Requests requests;
     private final LeasePool pool;
+    private final CombinedWrites creates;
 
-    Claims(Settings settings, Requests requests, LeasePool pool) {
+    Claims(Settings settings, Requests requests, LeasePool pool, CombinedWrites creates) {
         this.settings = settings;
         this.requests = requests;
         this.pool = pool;
+        this.creates = creates;
     }
 
     @Nullable
@@ -81,15 +82,19 @@ final class Claims {
         return state;
     }
 
-    /** Sends a transaction that extends {@link ClaimState#create}. */
-    Result create(ClaimState state, TxnRequest.Builder request, Deadline limit)
+    /**
+     * Sends a transaction that extends {@link ClaimState#create}.
+     *
+     * @param alone whether it must not share a request with other claims
+     */
+    Result create(ClaimState state, TxnRequest.Builder request, boolean alone, Deadline limit)
             throws StoreFailure, InterruptedException {
         state.beginCreate();
         SharedLease.KeepAlive keepAlive = state.lease().unconfirmed();
         long sent = settings.now();
-        Call<Result> call = requests.txn(request);
+        CombinedWrites.Write write = new CombinedWrites.Write(state.keys(), request);
         try {
-            Result result = call.await(limit);
+            Result result = creates.send(write, alone, limit);
             state.lease().confirm(keepAlive, result.term());
             if (result.succeeded()) {
                 state.seen(result.revision(), sent);
@@ -99,7 +104,7 @@ final class Claims {
             state.lease().markGone();
             throw e;
         } finally {
-            if (!call.leftUnanswered()) {
+            if (!write.isInDoubt()) {
                 state.createAnswered();
             }
         }

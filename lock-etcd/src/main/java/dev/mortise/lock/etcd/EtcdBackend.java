@@ -37,6 +37,8 @@ final class EtcdBackend implements LockBackend {
 
     private final Requests requests;
     private final Settings settings;
+    private final CombinedWrites creates;
+    private final CombinedWrites deletes;
     private final Claims claims;
     private final Keeper keeper;
     private final Acquisition acquisition;
@@ -52,11 +54,13 @@ final class EtcdBackend implements LockBackend {
         this.settings = settings;
         requests = new Requests(transport, settings.resendAfter());
         LeasePool pool = new LeasePool(requests, settings::now);
-        claims = new Claims(settings, requests, pool);
+        creates = new CombinedWrites(settings, requests);
+        deletes = new CombinedWrites(settings, requests);
+        claims = new Claims(settings, requests, pool, creates);
         Quarantine quarantine = new Quarantine(requests, claims);
         keeper = new Keeper(settings, requests, claims, quarantine);
         acquisition = new Acquisition(settings, requests, pool, claims, quarantine);
-        release = new Release(settings, requests, claims);
+        release = new Release(settings, requests, claims, deletes);
         handover = new Handover(settings, requests, pool, claims, quarantine);
         holders = new Holders(settings, requests, quarantine);
         marks = new Marks(settings, requests);
@@ -69,7 +73,8 @@ final class EtcdBackend implements LockBackend {
                 settings.budget().compareTo(MIN_OPEN_TIMEOUT) < 0 ? MIN_OPEN_TIMEOUT : settings.budget())) {
             versions = requests.transport().probe(limit);
             // Fails if the user may not read the keys.
-            requests.read(Ops.range(settings.firstKey(), settings.endKey()).setLimit(1), limit);
+            requests.probeLimit(
+                    Ops.get(Ops.range(settings.firstKey(), settings.endKey()).setLimit(1)), limit);
             // etcd raises the length to its minimum, and the lease then expires by itself.
             guarantees =
                     guarantees(Duration.ofSeconds(requests.grant(1).await(limit).seconds()));
@@ -179,6 +184,8 @@ final class EtcdBackend implements LockBackend {
         try {
             keeper.close();
         } finally {
+            creates.close();
+            deletes.close();
             requests.transport().close();
         }
     }

@@ -139,7 +139,7 @@ final class Handover {
                 .mergeFrom(heir.create().build())
                 .addFailure(Ops.get(heir.key()));
         long sent = settings.now();
-        Result result = claims.create(heir, request, limit);
+        Result result = claims.create(heir, request, true, limit);
         if (!result.succeeded()) {
             List<Entry> key = result.reads().get(0);
             if (!heir.isShownBy(key)

@@ -106,8 +106,9 @@ final class Keeper {
     private void sweep() throws StoreFailure, InterruptedException {
         nextSweep = settings.now() + SWEEP_INTERVAL;
         Deadline limit = Deadline.after(settings.budget());
-        List<Entry> page = requests.read(Ops.range(cursor, settings.endKey()).setLimit(Requests.BATCH), limit);
-        cursor = page.size() < Requests.BATCH
+        List<Entry> page =
+                requests.read(Ops.range(cursor, settings.endKey()).setLimit(requests.maxOperations()), limit);
+        cursor = page.size() < requests.maxOperations()
                 ? settings.firstKey()
                 : page.get(page.size() - 1).key();
         if (quarantine.sweep(page, limit)) {

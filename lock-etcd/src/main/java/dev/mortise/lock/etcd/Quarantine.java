@@ -12,9 +12,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.Collectors;
 
 /**
  * Lets orphaned markers expire. A marker is orphaned when its claim key vanishes without a release, and the holder may
@@ -89,12 +87,12 @@ final class Quarantine {
     }
 
     private static List<Entry> orphans(List<Entry> entries) {
-        Set<Long> live = entries.stream()
-                .filter(entry -> !StoredLayout.isMarker(entry.key()))
-                .map(Entry::created)
-                .collect(Collectors.toSet());
+        // Keys of different locks can share a revision.
+        Map<String, Long> created = new HashMap<>();
+        entries.forEach(entry -> created.put(entry.key(), entry.created()));
         return entries.stream()
-                .filter(entry -> StoredLayout.isPermanentMarker(entry) && !live.contains(entry.created()))
+                .filter(entry -> StoredLayout.isPermanentMarker(entry)
+                        && created.getOrDefault(StoredLayout.claimKey(entry.key()), 0L) != entry.created())
                 .toList();
     }
 

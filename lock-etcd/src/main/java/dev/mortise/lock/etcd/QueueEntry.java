@@ -77,7 +77,7 @@ final class QueueEntry {
         long sent = settings.now();
         Result result;
         try {
-            result = claims.create(state, request, limit);
+            result = claims.create(state, request, state.isInDoubt(), limit);
         } catch (Failures.LeaseGone e) {
             return null;
         }

@@ -1,6 +1,5 @@
 package dev.mortise.lock.etcd;
 
-import dev.mortise.lock.etcd.internal.transport.Call;
 import dev.mortise.lock.etcd.internal.transport.Entry;
 import dev.mortise.lock.etcd.internal.transport.Ops;
 import dev.mortise.lock.etcd.internal.transport.Requests;
@@ -32,11 +31,13 @@ final class Release {
     private final Settings settings;
     private final Requests requests;
     private final Claims claims;
+    private final CombinedWrites deletes;
 
-    Release(Settings settings, Requests requests, Claims claims) {
+    Release(Settings settings, Requests requests, Claims claims, CombinedWrites deletes) {
         this.settings = settings;
         this.requests = requests;
         this.claims = claims;
+        this.deletes = deletes;
     }
 
     boolean release(Claim claim, @Nullable Successor successor) {
@@ -78,12 +79,13 @@ final class Release {
      */
     private boolean delete(StoredLayout keys, Claim claim, @Nullable ClaimState state, boolean repeated, Deadline limit)
             throws StoreFailure, InterruptedException {
-        Call<Result> call = requests.txn(readAndDelete(keys, claim, state));
-        Result result = call.await(limit);
+        CombinedWrites.Write write = new CombinedWrites.Write(
+                keys, TxnRequest.newBuilder().addAllSuccess(readAndDelete(keys, claim, state)));
+        Result result = deletes.send(write, repeated || state == null || !state.wasGranted(), limit);
         if (state != null) {
             claims.forget(state);
         }
-        return wasFirst(result, keys.of(claim.owner()), repeated || call.leftUnanswered());
+        return wasFirst(result, keys.of(claim.owner()), repeated || write.isInDoubt());
     }
 
     /**
@@ -143,7 +145,7 @@ final class Release {
         try {
             Result result;
             try {
-                result = claims.create(next, request, limit);
+                result = claims.create(next, request, true, limit);
             } catch (StoreFailure e) {
                 // A full database or an ended lease must not prevent the release.
                 if (e.isUnavailable()) {

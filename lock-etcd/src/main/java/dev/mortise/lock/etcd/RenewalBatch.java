@@ -112,8 +112,9 @@ final class RenewalBatch {
             }
             List<Held> some =
                     window.stream().map(byLease::get).flatMap(List::stream).toList();
-            for (Read read :
-                    split(some, Requests.BATCH).stream().map(this::read).toList()) {
+            for (Read read : split(some, requests.maxOperations()).stream()
+                    .map(this::read)
+                    .toList()) {
                 Result result = await(read.call(), limit);
                 for (int i = 0; result != null && i < read.claims().size(); i++) {
                     Held held = read.claims().get(i);

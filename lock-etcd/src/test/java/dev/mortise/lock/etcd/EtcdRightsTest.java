@@ -31,6 +31,7 @@ import java.util.logging.Handler;
 import java.util.logging.Level;
 import java.util.logging.LogRecord;
 import java.util.logging.Logger;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -393,6 +394,21 @@ class EtcdRightsTest {
                     .as("prefix %s", prefix)
                     .isInstanceOf(IllegalArgumentException.class)
                     .hasMessageContaining("prefix");
+        }
+    }
+
+    /** Some servers check no rights inside a nested transaction. */
+    @Test
+    void concurrentCallsGiveAReaderNoLock() throws Exception {
+        user("onlooker", "secret", "read", RIGHTS);
+        try (LockBackend backend = open("user", "onlooker", "password", "secret")) {
+            List<FutureTask<Grant>> calls = IntStream.range(0, 50)
+                    .mapToObj(i -> new FutureTask<>(() -> acquire(backend, "denied-" + i)))
+                    .toList();
+            calls.forEach(EtcdStore::inAThread);
+            for (FutureTask<Grant> call : calls) {
+                assertThatThrownBy(call::get).hasMessageContaining("permission denied");
+            }
         }
     }
 }

@@ -103,7 +103,7 @@ public final class Call<R> {
         failures++;
         lastFailure = failure;
         unanswered |= failure.isConnectionFailure() && failure.mayHaveTakenEffect();
-        if (failure instanceof Failures.LeaseGone) {
+        if (failure instanceof Failures.LeaseGone || failure instanceof Failures.TooLarge) {
             throw failure;
         }
         if (failure.isConnectionFailure()) {

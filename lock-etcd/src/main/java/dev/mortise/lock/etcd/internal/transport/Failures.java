@@ -44,6 +44,15 @@ public final class Failures {
         }
     }
 
+    /** The server refused a transaction for its size, before it ran. */
+    static final class TooLarge extends StoreFailure {
+        private static final long serialVersionUID = 1;
+
+        TooLarge(String what, Throwable cause) {
+            super(what, "raise etcd's --max-txn-ops or --max-request-bytes", false, cause);
+        }
+    }
+
     private Failures() {}
 
     /** A timeout, with the failure that preceded it, if any. */
@@ -94,6 +103,9 @@ public final class Failures {
         if (lower.contains("permission denied")) {
             return rejected(
                     server, description, "grant the user the permissions listed in docs/stores/etcd.md", failure);
+        }
+        if (lower.contains("too many operations in txn") || lower.contains("request is too large")) {
+            return new TooLarge(server + ": " + description, failure);
         }
         if (lower.contains("database space exceeded")) {
             // etcd applies the write that exceeds the quota, and then reports this error.

@@ -84,11 +84,16 @@ public final class GrpcTransport implements Transport {
 
     @Override
     public CompletableFuture<Result> txn(TxnRequest request) {
-        return send(KVGrpc.getTxnMethod(), request, TxnResponse::getHeader, GrpcTransport::result);
+        return send(
+                KVGrpc.getTxnMethod(),
+                request,
+                TxnResponse::getHeader,
+                response -> result(response, response.getHeader()));
     }
 
-    private static Result result(TxnResponse response) {
+    private static Result result(TxnResponse response, ResponseHeader header) {
         List<List<Entry>> reads = new ArrayList<>();
+        List<Result> nested = new ArrayList<>();
         for (ResponseOp each : response.getResponsesList()) {
             if (each.hasResponseRange()) {
                 List<Entry> entries = new ArrayList<>();
@@ -100,13 +105,11 @@ public final class GrpcTransport implements Transport {
                             kv.getLease()));
                 }
                 reads.add(entries);
+            } else if (each.hasResponseTxn()) {
+                nested.add(result(each.getResponseTxn(), header));
             }
         }
-        return new Result(
-                response.getSucceeded(),
-                reads,
-                response.getHeader().getRevision(),
-                response.getHeader().getRaftTerm());
+        return new Result(response.getSucceeded(), reads, nested, header.getRevision(), header.getRaftTerm());
     }
 
     @Override

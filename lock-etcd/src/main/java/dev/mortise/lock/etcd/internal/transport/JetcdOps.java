@@ -4,6 +4,7 @@ import dev.mortise.lock.etcd.internal.transport.Transport.Result;
 import io.etcd.jetcd.ByteSequence;
 import io.etcd.jetcd.KV;
 import io.etcd.jetcd.KeyValue;
+import io.etcd.jetcd.Response;
 import io.etcd.jetcd.api.Compare;
 import io.etcd.jetcd.api.DeleteRangeRequest;
 import io.etcd.jetcd.api.PutRequest;
@@ -18,6 +19,7 @@ import io.etcd.jetcd.options.DeleteOption;
 import io.etcd.jetcd.options.GetOption;
 import io.etcd.jetcd.options.PutOption;
 import java.nio.charset.StandardCharsets;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /** Converts the transactions that {@link Ops} builds to jetcd's API, which applies the client's namespace. */
@@ -26,10 +28,18 @@ final class JetcdOps {
 
     static CompletableFuture<TxnResponse> commit(KV client, TxnRequest request) {
         return client.txn()
-                .If(request.getCompareList().stream().map(JetcdOps::compare).toArray(Cmp[]::new))
-                .Then(request.getSuccessList().stream().map(JetcdOps::op).toArray(Op[]::new))
-                .Else(request.getFailureList().stream().map(JetcdOps::op).toArray(Op[]::new))
+                .If(compares(request))
+                .Then(ops(request.getSuccessList()))
+                .Else(ops(request.getFailureList()))
                 .commit();
+    }
+
+    private static Cmp[] compares(TxnRequest request) {
+        return request.getCompareList().stream().map(JetcdOps::compare).toArray(Cmp[]::new);
+    }
+
+    private static Op[] ops(List<RequestOp> branch) {
+        return branch.stream().map(JetcdOps::op).toArray(Op[]::new);
     }
 
     private static Cmp compare(Compare compare) {
@@ -53,6 +63,10 @@ final class JetcdOps {
             case REQUEST_RANGE -> get(op.getRequestRange());
             case REQUEST_PUT -> put(op.getRequestPut());
             case REQUEST_DELETE_RANGE -> delete(op.getRequestDeleteRange());
+            case REQUEST_TXN -> {
+                TxnRequest nested = op.getRequestTxn();
+                yield Op.txn(compares(nested), ops(nested.getSuccessList()), ops(nested.getFailureList()));
+            }
             default -> throw new IllegalArgumentException("unsupported operation: " + op.getRequestCase());
         };
     }
@@ -87,13 +101,20 @@ final class JetcdOps {
     }
 
     static Result result(TxnResponse response) {
+        return result(response, response.getHeader());
+    }
+
+    private static Result result(TxnResponse response, Response.Header header) {
         return new Result(
                 response.isSucceeded(),
                 response.getGetResponses().stream()
                         .map(read -> read.getKvs().stream().map(JetcdOps::entry).toList())
                         .toList(),
-                response.getHeader().getRevision(),
-                response.getHeader().getRaftTerm());
+                response.getTxnResponses().stream()
+                        .map(nested -> result(nested, header))
+                        .toList(),
+                header.getRevision(),
+                header.getRaftTerm());
     }
 
     private static Entry entry(KeyValue kv) {

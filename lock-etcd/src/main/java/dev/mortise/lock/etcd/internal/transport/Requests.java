@@ -7,21 +7,59 @@ import dev.mortise.lock.internal.StoreFailure;
 import io.etcd.jetcd.api.RangeRequest;
 import io.etcd.jetcd.api.RequestOp;
 import io.etcd.jetcd.api.TxnRequest;
+import java.util.Collections;
 import java.util.List;
 
-/**
- * Starts {@link Call}s on a transport.
- *
- * @param resendAfter the nanoseconds without a response after which a request is resent
- */
-public record Requests(Transport transport, long resendAfter) {
-
-    /** Operations per transaction. etcd allows 128 by default. */
+/** Starts {@link Call}s on a transport. Thread-safe. */
+public final class Requests {
+    /** The most operations that a transaction needs. etcd allows 128 by default. */
     public static final int BATCH = 100;
 
+    private final Transport transport;
+    private final long resendAfter;
+    private volatile int maxOperations = BATCH;
+
+    public Requests(Transport transport, long resendAfter) {
+        this.transport = transport;
+        this.resendAfter = resendAfter;
+    }
+
+    public Transport transport() {
+        return transport;
+    }
+
+    /** The nanoseconds without a response after which a request is resent. */
+    public long resendAfter() {
+        return resendAfter;
+    }
+
+    /** How many operations the server accepts in a transaction; at most {@link #BATCH}. */
+    public int maxOperations() {
+        return maxOperations;
+    }
+
+    /** Sends the read, padded in a branch that never runs, to find {@link #maxOperations}. */
+    public void probeLimit(RequestOp read, Deadline limit) throws StoreFailure, InterruptedException {
+        for (int operations = BATCH; ; operations /= 2) {
+            try {
+                txn(TxnRequest.newBuilder().addSuccess(read).addAllFailure(Collections.nCopies(operations, read)))
+                        .await(limit);
+                maxOperations = operations;
+                return;
+            } catch (Failures.TooLarge e) {
+                if (operations == 1) {
+                    throw e;
+                }
+            }
+        }
+    }
+
     public Call<Result> txn(TxnRequest.Builder request) {
-        TxnRequest built = request.build();
-        return new Call<>(transport, resendAfter, () -> transport.txn(built));
+        return txn(request.build());
+    }
+
+    public Call<Result> txn(TxnRequest request) {
+        return new Call<>(transport, resendAfter, () -> transport.txn(request));
     }
 
     /** A transaction without conditions. */

@@ -18,8 +18,9 @@ public interface Transport extends AutoCloseable {
      * The response to a transaction.
      *
      * @param reads the keys from each read of the branch that ran, in order
+     * @param nested the responses to the transactions in that branch, with this revision and term
      */
-    record Result(boolean succeeded, List<List<Entry>> reads, long revision, long term) {}
+    record Result(boolean succeeded, List<List<Entry>> reads, List<Result> nested, long revision, long term) {}
 
     /** The remaining seconds of a lease; zero or less if it was not found. */
     record Ttl(long lease, long seconds, long term) {}
