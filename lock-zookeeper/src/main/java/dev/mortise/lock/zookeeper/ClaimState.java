@@ -5,10 +5,8 @@ import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.zookeeper.internal.connection.Session;
-import dev.mortise.lock.zookeeper.internal.connection.Session.Reply;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
-import java.util.concurrent.CompletableFuture;
 import org.apache.zookeeper.KeeperException.Code;
 import org.jspecify.annotations.Nullable;
 
@@ -35,22 +33,6 @@ final class ClaimState {
 
     /** Whether the claim has a node and is waiting for the nodes ahead. */
     private boolean waiting;
-
-    /** What the claim is waiting for; null while it is not waiting. */
-    private @Nullable Wait currentWait;
-
-    /** This client's last delete of a node that this claim may have been waiting for. */
-    private @Nullable LocalDelete localDelete;
-
-    /**
-     * The node that this claim waits for.
-     *
-     * @param ready completed when the node may be gone
-     */
-    private record Wait(String node, CompletableFuture<Void> ready) {}
-
-    /** The delete of a node, and the listing of the queue that was sent after it. */
-    record LocalDelete(String node, CompletableFuture<Reply> delete, CompletableFuture<Reply> list) {}
 
     /** Whether the claim is released or expired, and so must be deleted. */
     private boolean over;
@@ -142,7 +124,6 @@ final class ClaimState {
     synchronized void endAcquire(boolean answered, long removeAt) {
         busy = false;
         waiting = false;
-        localDelete = null;
         if (!answered && !hasEnd) {
             endsAt(removeAt);
         }
@@ -170,7 +151,6 @@ final class ClaimState {
         removed = false;
         unanswered = false;
         hasEnd = false;
-        localDelete = null;
     }
 
     synchronized void setNode(String path) {
@@ -186,44 +166,8 @@ final class ClaimState {
         return token == czxid;
     }
 
-    synchronized void startWaiting(String before, CompletableFuture<Void> ready) {
-        waiting = true;
-        currentWait = new Wait(before, ready);
-        if (localDelete != null && localDelete.node().equals(before)) {
-            ready.complete(null);
-        }
-    }
-
-    synchronized void stopWaiting() {
-        waiting = false;
-        currentWait = null;
-    }
-
-    /** Deletes another local claim's node. On a shared session it also reads the queue, which saves this waiter a round trip. */
-    synchronized CompletableFuture<Reply> deletePredecessor(Session predecessorSession, String predecessorPath) {
-        CompletableFuture<Reply> delete = predecessorSession.delete(predecessorPath);
-        // This claim's create was sent when it joined the session, so the listing includes its node.
-        if (session == predecessorSession && busy && !over) {
-            String node = StoredLayout.last(predecessorPath);
-            CompletableFuture<Reply> list = predecessorSession.children(container);
-            localDelete = new LocalDelete(node, delete, list);
-            Wait awaited = currentWait;
-            if (awaited != null && awaited.node().equals(node)) {
-                CompletableFuture<Reply> unused =
-                        list.whenComplete((reply, failure) -> awaited.ready().complete(null));
-            }
-        }
-        return delete;
-    }
-
-    /** Consumes the result of {@link #deletePredecessor}, if it deleted this node. */
-    synchronized @Nullable LocalDelete takeLocalDelete(String node) {
-        LocalDelete result = localDelete;
-        if (result == null || !result.node().equals(node)) {
-            return null;
-        }
-        localDelete = null;
-        return result;
+    synchronized void setWaiting(boolean waiting) {
+        this.waiting = waiting;
     }
 
     synchronized Grant grant(long since, long length) throws StoreFailure {

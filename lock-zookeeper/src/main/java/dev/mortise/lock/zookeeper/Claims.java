@@ -12,9 +12,6 @@ import org.jspecify.annotations.Nullable;
 final class Claims {
     private final Map<String, ClaimState> entries = new ConcurrentHashMap<>();
 
-    /** The latest local acquire for each container. */
-    private final Map<String, ClaimState> acquiring = new ConcurrentHashMap<>();
-
     private final Settings settings;
 
     Claims(Settings settings) {
@@ -24,11 +21,6 @@ final class Claims {
     @Nullable
     ClaimState get(String owner) {
         return entries.get(owner);
-    }
-
-    @Nullable
-    ClaimState acquiring(String container) {
-        return acquiring.get(container);
     }
 
     Collection<ClaimState> all() {
@@ -46,13 +38,11 @@ final class Claims {
             }
             state = known;
         }
-        acquiring.put(state.container(), state);
         return state;
     }
 
     /** Ends an acquire. A node that a failed acquire leaves behind is deleted within one lease. */
     void endAcquire(ClaimState state, long lease, boolean succeeded) {
-        acquiring.remove(state.container(), state);
         synchronized (state) {
             state.endAcquire(succeeded, settings.context().nanoTime() + lease);
             if (state.session() == null || entries.get(state.claim().owner()) != state) {

@@ -6,9 +6,12 @@ import dev.mortise.lock.zookeeper.internal.connection.Session.Reply;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.LongPredicate;
 import org.apache.zookeeper.KeeperException.Code;
 
 /**
@@ -25,6 +28,8 @@ final class Containers {
     /** A refusal may not last: it also follows the rotation of a password. */
     private static final Duration PAUSE_AFTER_REFUSAL = Duration.ofMinutes(1);
 
+    private static final int PER_REQUEST = 32;
+
     private final Map<String, Long> lastUse = new ConcurrentHashMap<>();
     private final AtomicBoolean warned = new AtomicBoolean();
     private volatile Deadline pause = Deadline.after(0);
@@ -40,22 +45,40 @@ final class Containers {
     }
 
     void removeUnused(Session session, long now) {
+        List<String> due = take(used -> now - used > settings.linger());
+        for (int from = 0; from < due.size(); from += PER_REQUEST) {
+            List<String> some = due.subList(from, Math.min(due.size(), from + PER_REQUEST));
+            if (some.size() == 1) {
+                removeOne(session, some.get(0));
+                continue;
+            }
+            Object unused = session.deleteAll(some).thenAccept(reply -> {
+                if (!reply.isResponse()) {
+                    some.forEach(this::use);
+                } else if (!reply.isOk()) {
+                    some.forEach(container -> removeOne(session, container));
+                }
+            });
+        }
+    }
+
+    /** For the client's last session, before it closes. It cannot retry, so each container has its own request. */
+    void removeAll(Session session) {
+        take(used -> true).forEach(container -> removeOne(session, container));
+    }
+
+    private List<String> take(LongPredicate isDue) {
+        List<String> due = new ArrayList<>();
         lastUse.forEach((container, used) -> {
-            if (now - used > settings.linger()) {
-                remove(session, container, used);
+            if (isDue.test(used) && lastUse.remove(container, used) && pause.isOver()) {
+                due.add(container);
             }
         });
+        return due;
     }
 
-    /** For the client's last session, before it closes. */
-    void removeAll(Session session) {
-        Map.copyOf(lastUse).forEach((container, used) -> remove(session, container, used));
-    }
-
-    private void remove(Session session, String container, long used) {
-        if (lastUse.remove(container, used) && pause.isOver()) {
-            Object unused = session.delete(container).thenAccept(reply -> answered(container, reply));
-        }
+    private void removeOne(Session session, String container) {
+        Object unused = session.delete(container).thenAccept(reply -> answered(container, reply));
     }
 
     private void answered(String container, Reply reply) {

@@ -1,7 +1,6 @@
 package dev.mortise.lock.zookeeper;
 
 import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.zookeeper.internal.connection.Failures;
@@ -10,10 +9,8 @@ import dev.mortise.lock.zookeeper.internal.connection.Session.Reply;
 import dev.mortise.lock.zookeeper.internal.connection.Sessions;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeoutException;
 import org.apache.zookeeper.KeeperException.Code;
 import org.apache.zookeeper.data.Stat;
-import org.jspecify.annotations.Nullable;
 
 /**
  * One claim's node in the queue of a name, during one acquire: creating it, finding it after a lost response, and
@@ -94,23 +91,18 @@ final class QueueEntry {
         if (!made.isOk() || path == null) {
             throw Failures.ofCode(made.code(), state.container());
         }
-        if (list == null) {
-            list = session.children(state.container());
-        }
         sent = made.sent();
         state.setNode(path);
         Stat stat = made.stat();
         if (stat == null) {
-            Reply read = sessions.sendWithRetries(session, () -> session.exists(path), until);
-            if (!read.isOk()) {
-                return false;
-            }
-            stat = read.stat();
+            return confirm(session, until);
         }
-        if (!isOurs(session, stat)) {
-            return false;
+        state.confirmToken(stat.getCzxid());
+        if (list == null) {
+            // The container was created together with the node, so no node is ahead.
+            queue = List.of(StoredLayout.last(path));
+            return true;
         }
-        state.confirmToken(stat == null ? 0 : stat.getCzxid());
         Reply children = sessions.awaitReply(session, list, until);
         if (children.isRetryable()) {
             children = sessions.sendWithRetries(session, () -> session.children(state.container()), until);
@@ -206,30 +198,6 @@ final class QueueEntry {
         return session.proof().end() - settings.context().nanoTime() > session.grantedLease() / 4 * 3;
     }
 
-    /**
-     * Uses the listing from a local delete of the preceding node. That delete ran on the same session, so it also
-     * proves the session alive. Returns false if there is no such listing.
-     */
-    boolean useLocalDelete(Session session, String before) throws InterruptedException {
-        ClaimState.LocalDelete localDelete = state.takeLocalDelete(before);
-        if (localDelete == null) {
-            return false;
-        }
-        Deadline until = Deadline.after(settings.callTimeout());
-        try {
-            Reply delete = until.get(localDelete.delete());
-            Reply list = until.get(localDelete.list());
-            if (!delete.isOk() || !list.isOk() || session != state.session()) {
-                return false;
-            }
-            sent = Nanos.later(sent, delete.sent());
-            queue = list.children();
-            return true;
-        } catch (TimeoutException e) {
-            return false; // The releasing thread resets the connection.
-        }
-    }
-
     /** The watches have shown that this node is first, so the queue need not be read. */
     void assumeFirst(String own) {
         sent = settings.context().nanoTime();
@@ -242,8 +210,8 @@ final class QueueEntry {
         return state.grant(since, length);
     }
 
-    private boolean isOurs(Session session, @Nullable Stat stat) {
-        return stat != null && stat.getEphemeralOwner() == session.state().id();
+    private boolean isOurs(Session session, Stat stat) {
+        return stat.getEphemeralOwner() == session.state().id();
     }
 
     private boolean updateQueue(Reply children) throws StoreFailure {

@@ -83,15 +83,10 @@ final class QueueWait {
                 return Attempt.granted(entry.granted(session));
             }
             String before = ahead.get(ahead.size() - 1);
-            if (entry.useLocalDelete(session, before)) {
-                continue;
-            }
             if (end.isOver()) {
                 return refused();
             }
-            // If the predecessor belongs to this client, its release lists the queue, so one watch is enough.
-            boolean all = ahead.size() <= Predecessors.MAX_WATCHED
-                    && claims.get(String.valueOf(StoredLayout.owner(before))) == null;
+            boolean all = ahead.size() <= Predecessors.MAX_WATCHED;
             Predecessors watched = new Predecessors(
                     path,
                     (all ? ahead : List.of(before))
@@ -99,14 +94,11 @@ final class QueueWait {
                                     .map(name -> state.container() + "/" + name)
                                     .toList(),
                     all);
-            if (!awaitPredecessors(session, watched, before)) {
+            if (!awaitPredecessors(session, watched)) {
                 return session.state().isDead() ? null : refused();
             }
             if (watched.isCertainlyFirst() && entry.isProven(session)) {
                 entry.assumeFirst(own);
-                continue;
-            }
-            if (entry.useLocalDelete(session, before)) {
                 continue;
             }
             Deadline until = end.plus(settings.callTimeout()).part(settings.callTimeout());
@@ -125,8 +117,7 @@ final class QueueWait {
     }
 
     /** Returns true when the nodes ahead may be gone, and false at the end of the patience or of the session. */
-    private boolean awaitPredecessors(Session session, Predecessors ahead, String before)
-            throws StoreFailure, InterruptedException {
+    private boolean awaitPredecessors(Session session, Predecessors ahead) throws StoreFailure, InterruptedException {
         boolean watched = false;
         long connection = session.state().connection();
         Deadline nextCheck = Deadline.after(CHECK_INTERVAL);
@@ -149,7 +140,7 @@ final class QueueWait {
                         }
                         continue;
                     }
-                    state.startWaiting(before, ahead.ready);
+                    state.setWaiting(true);
                 }
                 long left = end.left();
                 if (left <= 0) {
@@ -181,7 +172,7 @@ final class QueueWait {
                 }
             }
         } finally {
-            state.stopWaiting();
+            state.setWaiting(false);
             if (watched && !ahead.ready.isDone()) {
                 ahead.left().forEach(path -> session.removeWatch(path, ahead));
             }

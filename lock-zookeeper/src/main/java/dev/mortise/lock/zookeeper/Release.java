@@ -175,8 +175,7 @@ final class Release {
             state.beginRemoval();
         }
         CompletableFuture<Removal> removal = path != null
-                ? delete(state, session, path, claims.acquiring(state.container()))
-                        .thenApply(reply -> removal(reply, session))
+                ? session.delete(path).thenApply(reply -> removal(reply, session))
                 : removeByName(state, session);
         return removal.whenComplete((result, failure) -> {
             synchronized (state) {
@@ -188,15 +187,6 @@ final class Release {
                 }
             }
         });
-    }
-
-    /** Deletes the node, and informs the local waiter {@code next}, if any. */
-    private static CompletableFuture<Reply> delete(
-            ClaimState state, Session session, String path, @Nullable ClaimState next) {
-        if (next != null && next != state) {
-            return next.deletePredecessor(session, path);
-        }
-        return session.delete(path);
     }
 
     private static Removal removal(Reply reply, Session session) {

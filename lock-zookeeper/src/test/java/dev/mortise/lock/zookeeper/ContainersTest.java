@@ -25,6 +25,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BooleanSupplier;
+import java.util.stream.IntStream;
 import org.apache.zookeeper.ZooDefs.Ids;
 import org.apache.zookeeper.ZooDefs.Perms;
 import org.apache.zookeeper.client.ZKClientConfig;
@@ -76,6 +77,21 @@ class ContainersTest {
         assertThat(held.release()).isTrue();
         awaitOnly();
         assertThat(locks.lock("held").acquire().token()).isGreaterThan(held.token());
+    }
+
+    @Test
+    void aContainerInUseKeepsNoOtherFromBeingRemoved() throws Exception {
+        try (LockClient other = connect()) {
+            Lease unused = other.lock("n5").acquire();
+            List<Callable<Boolean>> uses = IntStream.range(0, 20)
+                    .<Callable<Boolean>>mapToObj(i -> () ->
+                            locks.lock("n" + i).tryAcquire().map(Lease::release).orElse(false))
+                    .toList();
+            for (Future<Boolean> each : threads.invokeAll(uses)) {
+                each.get();
+            }
+            awaitOnly("n5");
+        }
     }
 
     @Test

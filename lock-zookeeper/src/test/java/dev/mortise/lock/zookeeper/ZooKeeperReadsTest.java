@@ -283,7 +283,7 @@ class ZooKeeperReadsTest {
                         .acquire(Claim.of(name + "-new", "test~new", LEASE), Duration.ZERO)
                         .grant())
                 .isPresent();
-        assertThat(a.takeRequests()).containsExactly("multi", "look", "exists");
+        assertThat(a.takeRequests()).containsExactly("multi");
     }
 
     @Test

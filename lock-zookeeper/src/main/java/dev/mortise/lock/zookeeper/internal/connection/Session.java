@@ -191,7 +191,10 @@ public final class Session {
         return sent.reply;
     }
 
-    /** Creates a container and an ephemeral sequential node in it, atomically. The reply has no {@link Stat}. */
+    /**
+     * Creates a container and an ephemeral sequential node in it, atomically. The reply has the node's path and the
+     * container's {@link Stat}, whose {@code czxid} is also the node's.
+     */
     public CompletableFuture<Reply> createWithContainer(String container, String prefix, byte[] data) {
         Sent sent = new Sent(true);
         handle.multi(
@@ -200,10 +203,13 @@ public final class Session {
                         Op.create(prefix, data, rights.of(prefix), CreateMode.EPHEMERAL_SEQUENTIAL)),
                 (code, path, context, results) -> {
                     String made = null;
+                    Stat stat = null;
                     if (code == Code.OK.intValue()
                             && results != null
-                            && results.get(1) instanceof OpResult.CreateResult result) {
-                        made = result.getPath();
+                            && results.get(0) instanceof OpResult.CreateResult parent
+                            && results.get(1) instanceof OpResult.CreateResult node) {
+                        made = node.getPath();
+                        stat = parent.getStat();
                     }
                     int why = code;
                     if (results != null && code != Code.OK.intValue()) {
@@ -217,7 +223,7 @@ public final class Session {
                             }
                         }
                     }
-                    sent.answered(why, made, null, null, null);
+                    sent.answered(why, made, stat, null, null);
                 },
                 null);
         return sent.reply;
@@ -303,6 +309,16 @@ public final class Session {
     public CompletableFuture<Reply> delete(String path) {
         Sent sent = new Sent(true);
         handle.delete(path, -1, (code, asked, context) -> sent.answered(code, null, null, null, null), null);
+        return sent.reply;
+    }
+
+    /** Deletes all these nodes, or none. */
+    public CompletableFuture<Reply> deleteAll(List<String> paths) {
+        Sent sent = new Sent(true);
+        handle.multi(
+                paths.stream().map(path -> Op.delete(path, -1)).toList(),
+                (code, path, context, results) -> sent.answered(code, null, null, null, null),
+                null);
         return sent.reply;
     }
 
