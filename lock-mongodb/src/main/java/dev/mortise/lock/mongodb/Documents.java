@@ -5,12 +5,14 @@ import com.mongodb.client.MongoDatabase;
 import com.mongodb.client.model.Filters;
 import com.mongodb.client.model.FindOneAndUpdateOptions;
 import com.mongodb.client.model.ReturnDocument;
+import com.mongodb.client.model.Updates;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import org.bson.Document;
+import org.bson.conversions.Bson;
 
 /**
  * The stored format, and the expressions that the server evaluates on it. A lock is {@code {_id: name, owner, token,
@@ -49,13 +51,17 @@ final class Documents {
 
     /** The fields that give a lock to this claim. A repeated request keeps its token, and never shortens its lease. */
     static Document grantTo(Claim claim, Duration lease) {
-        Document repeated = op("$and", LIVE, ownedBy(claim));
-        Document until = op("$add", NOW, lease.toMillis());
+        long millis = lease.toMillis();
+        Document until = op("$add", NOW, millis);
         Document micros = op("$multiply", op("$toLong", NOW), 1000);
-        return new Document("owner", literal(claim.owner()))
-                .append("lease", op("$cond", repeated, op("$max", "$lease", lease.toMillis()), lease.toMillis()))
-                .append("until", op("$cond", repeated, op("$max", "$until", until), until))
-                .append("token", op("$cond", repeated, "$token", op("$max", op("$add", "$token", 1), micros)));
+        return op(
+                "$cond",
+                op("$and", ownedBy(claim), op("$gte", "$until", NOW)),
+                new Document("lease", op("$max", "$lease", millis)).append("until", op("$max", "$until", until)),
+                new Document("owner", literal(claim.owner()))
+                        .append("lease", millis)
+                        .append("until", until)
+                        .append("token", op("$max", op("$add", "$token", 1), micros)));
     }
 
     /**
@@ -78,6 +84,14 @@ final class Documents {
                                         "$replaceWith",
                                         op("$cond", "$changed", op("$mergeObjects", "$$ROOT", fields), "$$ROOT"))),
                         new FindOneAndUpdateOptions().upsert(true).returnDocument(ReturnDocument.AFTER)));
+    }
+
+    /** The usual release, without the cost of a pipeline. It resets {@code until}, from which the retention counts. */
+    static boolean freeIfLive(MongoDatabase database, Claim claim) {
+        Bson live = Filters.and(
+                Filters.eq(claim.name()), Filters.eq("owner", claim.owner()), Filters.expr(op("$gte", "$until", NOW)));
+        Bson free = Updates.combine(Updates.set("owner", ""), Updates.currentDate("until"));
+        return in(database).updateOne(live, free).getMatchedCount() == 1;
     }
 
     /** The remaining lease; negative if it has expired. A request that was blocked has an outdated time. */

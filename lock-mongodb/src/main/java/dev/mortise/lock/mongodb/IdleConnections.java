@@ -63,10 +63,13 @@ final class IdleConnections implements ConnectionPoolListener {
     /** The pooled connections to the primary, unless one of them was used lately. */
     private List<Map.Entry<Long, Idle>> doubtful() {
         long now = System.nanoTime();
-        List<Map.Entry<Long, Idle>> all = pooled.entrySet().stream()
+        if (pooled.values().stream()
+                .anyMatch(each -> each.server().equals(primary) && now - each.since() < TRUSTED_FOR)) {
+            return List.of();
+        }
+        return pooled.entrySet().stream()
                 .filter(each -> each.getValue().server().equals(primary))
                 .toList();
-        return all.stream().anyMatch(each -> now - each.getValue().since() < TRUSTED_FOR) ? List.of() : all;
     }
 
     private static boolean ping(MongoDatabase database, long deadline) {

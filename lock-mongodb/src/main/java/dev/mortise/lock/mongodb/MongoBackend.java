@@ -125,9 +125,15 @@ final class MongoBackend implements LockBackend {
 
     @Override
     public boolean release(Claim claim) {
-        // The retention counts from until, which a long lease would leave far ahead.
+        long deadline = requests.deadline();
+        String operation = "release " + Claim.printable(claim.name());
+        if (requests.sendUninterruptibly(operation, deadline, database -> Documents.freeIfLive(database, claim))) {
+            return true;
+        }
+        // A deposed primary may have missed the claim, and only a write shows that.
         Document free = new Document("owner", "").append("until", op("$min", "$until", NOW));
-        Document lock = change("release", claim.name(), ownedBy(claim), free);
+        Document lock = requests.sendUninterruptibly(
+                operation, deadline, database -> Documents.change(database, claim.name(), FREE, ownedBy(claim), free));
         return lock.getBoolean("changed") && !rest(lock).isNegative();
     }
 
@@ -199,6 +205,7 @@ final class MongoBackend implements LockBackend {
     public OptionalLong advance(Claim by, long from, long to) {
         Document mark = requests.sendUninterruptibly(
                 "advance the mark of " + by,
+                requests.deadline(),
                 database -> Documents.change(
                         database,
                         new Document("mark", by.name()),
@@ -234,6 +241,7 @@ final class MongoBackend implements LockBackend {
     private Document change(String operation, String name, Object condition, Document fields) {
         return requests.sendUninterruptibly(
                 operation + " " + Claim.printable(name),
+                requests.deadline(),
                 database -> Documents.change(database, name, FREE, condition, fields));
     }
 

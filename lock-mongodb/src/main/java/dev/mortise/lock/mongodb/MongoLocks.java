@@ -25,6 +25,7 @@ public final class MongoLocks {
     public static LockBackend over(MongoDatabase database, BackendContext context) {
         String store = "MongoDB database " + database.getName();
         Driver.requireTimeouts(store);
-        return new MongoBackend(new Requests(store, () -> database, context.callTimeout()), context).checked();
+        MongoDatabase configured = Requests.forLocks(database);
+        return new MongoBackend(new Requests(store, () -> configured, context.callTimeout()), context).checked();
     }
 }

@@ -37,6 +37,7 @@ final class Requests {
 
     /** The application's client, or one that the backend owns. */
     interface Client {
+        /** A result of {@link Requests#forLocks}. */
         MongoDatabase database();
 
         /** Called before each request. */
@@ -75,8 +76,7 @@ final class Requests {
     }
 
     /** Sends on another thread, because the driver abandons a request at an interrupt, and its result is then lost. */
-    <T> T sendUninterruptibly(String operation, Function<MongoDatabase, T> request) {
-        long deadline = deadline();
+    <T> T sendUninterruptibly(String operation, long deadline, Function<MongoDatabase, T> request) {
         delegated.acquireUninterruptibly();
         try {
             return CompletableFuture.supplyAsync(() -> send(operation, deadline, request), threads)
@@ -99,11 +99,7 @@ final class Requests {
         MongoDatabase database = client.database();
         try {
             client.checkConnections(deadline, threads);
-            return request.apply(within(deadline - System.nanoTime(), database)
-                    .withWriteConcern(WriteConcern.MAJORITY.withJournal(true))
-                    .withReadPreference(ReadPreference.primary())
-                    .withReadConcern(ReadConcern.LOCAL)
-                    .withCodecRegistry(MongoClientSettings.getDefaultCodecRegistry()));
+            return request.apply(within(deadline - System.nanoTime(), database));
         } catch (RejectedExecutionException e) {
             throw closed(operation);
         } catch (NoClassDefFoundError e) {
@@ -120,6 +116,14 @@ final class Requests {
                 Thread.currentThread().interrupt();
             }
         }
+    }
+
+    /** Applies the settings that locks need. Keep the result, because it caches its codecs. */
+    static MongoDatabase forLocks(MongoDatabase database) {
+        return database.withWriteConcern(WriteConcern.MAJORITY.withJournal(true))
+                .withReadPreference(ReadPreference.primary())
+                .withReadConcern(ReadConcern.LOCAL)
+                .withCodecRegistry(MongoClientSettings.getDefaultCodecRegistry());
     }
 
     static MongoDatabase within(long nanos, MongoDatabase database) {

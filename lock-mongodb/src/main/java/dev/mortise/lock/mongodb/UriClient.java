@@ -35,7 +35,7 @@ final class UriClient implements Requests.Client {
         timeoutMillis = Math.max(1, Math.min(callTimeout.toMillis(), Integer.MAX_VALUE));
         password = uri.password();
         client = connect(password);
-        database = client.getDatabase(path().isEmpty() ? "mortise" : path());
+        database = Requests.forLocks(client.getDatabase(path().isEmpty() ? "mortise" : path()));
     }
 
     private String path() {
@@ -98,7 +98,7 @@ final class UriClient implements Requests.Client {
         if (!closed && !current.equals(password)) {
             MongoClient old = client;
             client = connect(current);
-            database = client.getDatabase(refused.getName());
+            database = Requests.forLocks(client.getDatabase(refused.getName()));
             password = current;
             old.close();
         }
