@@ -25,7 +25,7 @@ import picocli.CommandLine.Option;
         description = {
             "Measures Mortise, the bare floor and other lock libraries, on servers that it starts.",
             "Prints each store's results when that store is done. Progress goes to standard error. The exit status is 1"
-                    + " if a peer failed; a missed target is only reported."
+                    + " if a peer failed."
         },
         subcommands = Endurance.class,
         sortOptions = false,
@@ -85,7 +85,7 @@ final class Main implements Callable<Integer> {
             names = "--summarize",
             paramLabel = "FILE",
             arity = "1..*",
-            description = "Measures nothing, and prints the median of saved runs as a Markdown table.")
+            description = "Measures nothing, and prints the median of saved runs as Markdown tables.")
     private List<Path> saved = List.of();
 
     @Option(names = "--plot", paramLabel = "FILE", description = "With --summarize: also writes an SVG plot.")

@@ -69,15 +69,6 @@ final class Report {
                         + " in the same round, as the median of the rounds");
     }
 
-    /** The targets that this run's plan covers. */
-    private List<Goals.Goal> goals() {
-        return Goals.of(results).stream()
-                .filter(goal -> plan.scenarios().contains(goal.scenario())
-                        && plan.peers().containsAll(goal.peers())
-                        && goal.peers().stream().map(Peer::tier).allMatch(plan.tiers()::contains))
-                .toList();
-    }
-
     private static String seconds(Duration duration) {
         return number(duration.toMillis() / 1e3) + " s";
     }
@@ -162,7 +153,7 @@ final class Report {
         return scenario.workload == Workload.HOLD ? "per second" : "per operation";
     }
 
-    /** Prints one store's results and goals. */
+    /** Prints one store's results. */
     void text(Tier tier, PrintWriter out) {
         for (Scenario scenario : scenarios(tier)) {
             out.println(tier.title + ": " + scenario);
@@ -178,13 +169,6 @@ final class Report {
             }
             out.println();
         }
-        out.println(tier.title + ": Goals");
-        aligned(goals().stream()
-                        .filter(goal -> goal.peers().get(0).tier() == tier)
-                        .map(goal -> List.of(goal.outcome().text, goal.text(), goal.measured()))
-                        .toList())
-                .forEach(out::println);
-        out.println();
     }
 
     private static List<String> aligned(List<List<String>> table) {
@@ -214,7 +198,6 @@ final class Report {
                 "report.html",
                 Map.of(
                         "head", conditions(),
-                        "goals", goals().stream().map(Report::goal).toList(),
                         "sections", sections(),
                         "peers",
                                 results.rows().stream()
@@ -241,14 +224,6 @@ final class Report {
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
-    }
-
-    private static Map<String, Object> goal(Goals.Goal goal) {
-        return Map.of(
-                "text", goal.text(),
-                "measured", goal.measured(),
-                "outcome", goal.outcome().text,
-                "style", goal.outcome().name().toLowerCase(Locale.ROOT));
     }
 
     private List<Map<String, Object>> sections() {

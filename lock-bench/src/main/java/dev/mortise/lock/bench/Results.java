@@ -1,7 +1,6 @@
 package dev.mortise.lock.bench;
 
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
@@ -82,19 +81,10 @@ final class Results {
         return measure.lowerIsBetter ? ratios(scenario, measure, other, peer) : ratios(scenario, measure, peer, other);
     }
 
-    /** As {@link #speedUps}, over the library that did best against {@code peer}. */
-    double[] speedUpsOverClosestRival(Scenario scenario, Measure measure, Peer peer) {
-        return peer.rivals(scenario).stream()
-                .map(rival -> speedUps(scenario, measure, peer, rival))
-                .filter(rounds -> rounds.length > 0)
-                .min(Comparator.comparingDouble(Results::median))
-                .orElse(new double[0]);
-    }
-
     /**
      * Divides the first peer's value by the second's within each round, so that noise from the machine affects both.
      */
-    double[] ratios(Scenario scenario, Measure measure, Peer first, Peer second) {
+    private double[] ratios(Scenario scenario, Measure measure, Peer first, Peer second) {
         List<Sample> a = rounds(scenario, first);
         List<Sample> b = rounds(scenario, second);
         return IntStream.range(0, Math.min(a.size(), b.size()))

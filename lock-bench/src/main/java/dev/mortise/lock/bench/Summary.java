@@ -1,25 +1,20 @@
 package dev.mortise.lock.bench;
 
 import static dev.mortise.lock.bench.Measure.*;
-import static dev.mortise.lock.bench.Measure.CONNECTIONS;
 import static dev.mortise.lock.bench.Measure.FAILED_CALLS;
 import static dev.mortise.lock.bench.Measure.P99;
 import static dev.mortise.lock.bench.Scenario.*;
-import static dev.mortise.lock.bench.Scenario.BUSY_20;
 import static dev.mortise.lock.bench.Scenario.BUSY_200;
-import static dev.mortise.lock.bench.Scenario.BUSY_2000;
 
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.function.Function;
-import java.util.function.ToDoubleFunction;
-import java.util.stream.Collectors;
+import java.util.Optional;
 import java.util.stream.DoubleStream;
-import java.util.stream.Stream;
 
-/** The published table and plot. Each figure is the median over several runs of one run's median round. */
+/** The published tables and plot. Each figure is the median over several runs of one run's median round. */
 final class Summary {
     private static final double PLOT_WIDTH = 300;
 
@@ -35,81 +30,71 @@ final class Summary {
         this.runs = List.copyOf(runs);
     }
 
-    /** A Markdown table with a column for each of Mortise's backends, and then the targets that were missed. */
+    /** A Markdown table for each scenario that was measured, with a row per store, and then all failures. */
     String markdown() {
         List<String> lines = new ArrayList<>();
-        lines.add(row("", Summary::name));
-        lines.add("|---".repeat(ours.size() + 1) + "|");
-        List.of(BUSY_200, BUSY_20, BUSY_2000).forEach(scenario -> busy(lines, scenario));
-        timed(lines, ALONE, "**one thread:** acquire and release");
-        lines.add(row("**32 threads, 32 names:** rate, × closest peer", peer -> lead(DISTINCT, RATE, peer)));
-        lines.add(row("**16 threads, one name:** rate, × closest peer", peer -> lead(ONE_NAME, RATE, peer)));
-        timed(lines, HAND_OFF, "**four processes, one name:** hand-off");
-        lines.add(row("hand-offs, % of acquisitions", peer -> number(value(HAND_OFF, MOVED, peer))));
-        timed(lines, REMOTE_ALONE, "**one thread:** acquire and release at 1 ms");
-        timed(lines, REMOTE_HAND_OFF, "**four clients take turns:** hand-off at 1 ms");
-        lines.add(row("**1,000 / 10,000 locks held:** lost", peer -> pair(IDLE, MANY_HELD, LOST, peer)));
-        lines.add(row("lost by each peer, of 10,000", peer -> rivals(MANY_HELD, peer, LOST)));
-        lines.add(row("heap per lock, bytes", peer -> pair(IDLE, MANY_HELD, HEAP, peer)));
-        lines.add(row("each peer, at 10,000", peer -> rivals(MANY_HELD, peer, HEAP)));
-        lines.add(row("acquire, µs per lock", peer -> pair(IDLE, MANY_HELD, ACQUIRE_TIME, peer)));
-        lines.add(row("requests per second to hold them", peer -> pair(IDLE, MANY_HELD, REQUEST_RATE, peer)));
-        lines.add(row("each peer, at 10,000", peer -> rivals(MANY_HELD, peer, REQUEST_RATE)));
-        lines.add(row(
-                "**20 / 200 clients wait:** requests per hand-off",
-                peer -> pair(FEW_WAITERS, MANY_WAITERS, REQUESTS, peer)));
-        lines.add(row("each peer, at 200", peer -> rivals(MANY_WAITERS, peer, REQUESTS)));
-        lines.add(row("hand-offs per second", peer -> pair(FEW_WAITERS, MANY_WAITERS, RATE, peer)));
-        lines.add(row("each peer, at 200", peer -> rivals(MANY_WAITERS, peer, RATE)));
-        lines.add(row(
-                "**rolling restart:** lost / failed waits / failed releases",
-                peer -> values(RESTART, peer, LOST, FAILED_WAITS, FAILED_RELEASES)));
-        lines.add(row("each peer", peer -> rivals(RESTART, peer, LOST, FAILED_WAITS, FAILED_RELEASES)));
-        lines.add(row("longest gap, ms", peer -> values(RESTART, peer, LONGEST_GAP)));
-        lines.add(row("each peer", peer -> rivals(RESTART, peer, LONGEST_GAP)));
-        lines.add("");
-        lines.addAll(misses());
+        for (Scenario scenario : Scenario.values()) {
+            headlines(scenario).forEach(measure -> lines.addAll(table(scenario, measure)));
+        }
+        lines.addAll(failures());
         return String.join("\n", lines) + "\n";
     }
 
-    private void busy(List<String> lines, Scenario scenario) {
-        lines.add(row("**" + scenario.title + ":** locks per second", peer -> values(scenario, peer, RATE)));
-        lines.add(row("rate, × closest peer", peer -> lead(scenario, RATE, peer)));
-        lines.add(row("p99, ms: Mortise (each peer)", peer -> beside(scenario, P99, 1e3, peer)));
-        lines.add(row("connections: Mortise (each peer)", peer -> beside(scenario, CONNECTIONS, 1, peer)));
-        lines.add(row("failed calls: Mortise (each peer)", peer -> beside(scenario, FAILED_CALLS, 1, peer)));
+    private static List<Measure> headlines(Scenario scenario) {
+        return switch (scenario.workload) {
+            case ALONE, HAND_OFF, TURNS -> List.of(P50);
+            case DISTINCT, ONE_NAME, QUEUE -> List.of(RATE);
+            case HOLD -> List.of(HEAP, REQUEST_RATE);
+            case RESTART -> List.of(LONGEST_GAP);
+            case BUSY -> List.of(RATE, P99);
+        };
     }
 
-    private String beside(Scenario scenario, Measure measure, double unit, Peer peer) {
+    private List<String> table(Scenario scenario, Measure measure) {
+        List<String> rows = ours.stream()
+                .filter(peer -> Double.isFinite(value(scenario, measure, peer)))
+                .map(peer -> row(scenario, measure, peer))
+                .toList();
+        if (rows.isEmpty()) {
+            return rows;
+        }
+        List<String> lines = new ArrayList<>(List.of(
+                "**" + scenario + ":** " + measure.heading().replace(" us", " ms"),
+                "",
+                "| store | Mortise | best peer | its figure | ratio |",
+                "|---|--:|---|--:|--:|"));
+        lines.addAll(rows);
+        lines.add("");
+        return lines;
+    }
+
+    /** The ratio is above 1 if Mortise did better. */
+    private String row(Scenario scenario, Measure measure, Peer peer) {
+        double unit = measure.unit.equals("us") ? 1e3 : 1;
+        double own = value(scenario, measure, peer);
+        Optional<Peer> best = bestRival(scenario, measure, peer);
+        double other = best.map(rival -> value(scenario, measure, rival)).orElse(Double.NaN);
+        return "| "
+                + String.join(
+                        " | ",
+                        name(peer),
+                        number(own / unit),
+                        best.map(rival -> rival.title).orElse("-"),
+                        number(other / unit),
+                        Report.number(measure.lowerIsBetter ? other / own : own / other))
+                + " |";
+    }
+
+    private Optional<Peer> bestRival(Scenario scenario, Measure measure, Peer peer) {
         return peer.rivals(scenario).stream()
-                .map(rival -> number(value(scenario, measure, rival) / unit))
-                .collect(Collectors.joining("; ", number(value(scenario, measure, peer) / unit) + " (", ")"));
-    }
-
-    private void timed(List<String> lines, Scenario scenario, String what) {
-        lines.add(row(what + ", µs", peer -> number(value(scenario, P50, peer))));
-        lines.add(row("speed, × floor", peer -> {
-            Peer floor = peer.floor(scenario);
-            return floor == null ? "-" : ratio(run -> run.speedUps(scenario, P50, peer, floor));
-        }));
-        lines.add(row("speed, × closest peer", peer -> lead(scenario, P50, peer)));
+                .filter(rival -> Double.isFinite(value(scenario, measure, rival)))
+                .min(Comparator.comparingDouble(
+                        rival -> value(scenario, measure, rival) * (measure.lowerIsBetter ? 1 : -1)));
     }
 
     /** Failures are listed for every run, because a median would hide one. */
-    private List<String> misses() {
+    private List<String> failures() {
         List<String> lines = new ArrayList<>();
-        List<List<Goals.Goal>> goals = runs.stream().map(Goals::of).toList();
-        for (int i = 0; i < goals.get(0).size(); i++) {
-            int index = i;
-            Goals.Goal goal = goals.get(0).get(i);
-            double[] values = goals.stream()
-                    .mapToDouble(run -> run.get(index).value())
-                    .filter(Double::isFinite)
-                    .toArray();
-            if (values.length > 0 && !goal.target().test(Results.median(values))) {
-                lines.add("- Missed: " + goal.text() + ": " + Goals.spread(values));
-            }
-        }
         for (int i = 0; i < runs.size(); i++) {
             for (Results.Row row : runs.get(i).rows()) {
                 String where = "- Run " + (i + 1) + ", " + row.peer.tier().title + " (" + row.scenario.letter + "), "
@@ -209,10 +194,11 @@ final class Summary {
             group.put("floor", value(scenario, measure, floor));
         }
         group.put("mortise", value(scenario, measure, peer));
-        DoubleStream rivals = peer.rivals(scenario).stream()
-                .mapToDouble(rival -> value(scenario, measure, rival))
-                .filter(Double::isFinite);
-        group.put("peer", (measure.lowerIsBetter ? rivals.min() : rivals.max()).orElse(Double.NaN));
+        group.put(
+                "peer",
+                bestRival(scenario, measure, peer)
+                        .map(rival -> value(scenario, measure, rival))
+                        .orElse(Double.NaN));
         return group;
     }
 
@@ -220,50 +206,16 @@ final class Summary {
         return values.filter(Double::isFinite).max().orElse(1);
     }
 
-    private String row(String title, Function<Peer, String> cell) {
-        return ours.stream().map(cell).collect(Collectors.joining(" | ", "| " + title + " | ", " |"));
-    }
-
     private static String name(Peer peer) {
         int strategy = peer.title.indexOf(", ");
         return peer.tier().title + (strategy < 0 ? "" : peer.title.substring(strategy + 1));
     }
 
-    private double median(ToDoubleFunction<Results> figure) {
-        return Results.median(
-                runs.stream().mapToDouble(figure).filter(Double::isFinite).toArray());
-    }
-
     private double value(Scenario scenario, Measure measure, Peer peer) {
-        return median(run -> run.median(scenario, measure, peer));
-    }
-
-    private String values(Scenario scenario, Peer peer, Measure... measures) {
-        return !peer.takesPart(scenario)
-                ? "-"
-                : Stream.of(measures)
-                        .map(measure -> number(value(scenario, measure, peer)))
-                        .collect(Collectors.joining(" / "));
-    }
-
-    private String pair(Scenario small, Scenario large, Measure measure, Peer peer) {
-        return values(small, peer, measure) + " / " + values(large, peer, measure);
-    }
-
-    private String rivals(Scenario scenario, Peer peer, Measure... measures) {
-        return !peer.takesPart(scenario) || peer.rivals(scenario).isEmpty()
-                ? "-"
-                : peer.rivals(scenario).stream()
-                        .map(rival -> values(scenario, rival, measures))
-                        .collect(Collectors.joining("; "));
-    }
-
-    private String lead(Scenario scenario, Measure measure, Peer peer) {
-        return ratio(run -> run.speedUpsOverClosestRival(scenario, measure, peer));
-    }
-
-    private String ratio(Function<Results, double[]> rounds) {
-        return number(median(run -> Results.median(rounds.apply(run))));
+        return Results.median(runs.stream()
+                .mapToDouble(run -> run.median(scenario, measure, peer))
+                .filter(Double::isFinite)
+                .toArray());
     }
 
     private static String number(double value) {

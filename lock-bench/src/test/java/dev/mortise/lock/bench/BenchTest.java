@@ -103,14 +103,6 @@ final class BenchTest {
             assertThat(rows).anyMatch(each -> each.contains(row.peer.title) && each.contains(best));
             assertThat(labels).contains(row.peer.title, best);
         }
-        for (Goals.Goal goal : Goals.of(results)) {
-            if (plan.scenarios().contains(goal.scenario()) && plan.peers().containsAll(goal.peers())) {
-                assertThat(text.toString()).contains(goal.text());
-                assertThat(rows).anyMatch(each -> each.contains(goal.text()) && each.contains(goal.outcome().text));
-            } else {
-                assertThat(text.toString()).as("what was not to be measured").doesNotContain(goal.text());
-            }
-        }
         // The page is self-contained.
         assertThat(page.getElementsByTagName("script").getLength()).isZero();
         assertThat(page.getElementsByTagName("link").getLength()).isZero();

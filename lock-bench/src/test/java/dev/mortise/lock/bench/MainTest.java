@@ -70,7 +70,7 @@ final class MainTest {
                 page.toString());
         String out = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
         assertThat(process.waitFor()).as(out).isZero();
-        assertThat(out).contains("bare: two scripts", "Redisson RLock", "Goals");
+        assertThat(out).contains("bare: two scripts", "Redisson RLock");
         assertThat(Pages.parse(Files.readString(page))
                         .getElementsByTagName("svg")
                         .getLength())
@@ -134,10 +134,10 @@ final class MainTest {
             List<String> first = out.lines()
                     .takeWhile(line -> !line.contains("ZooKeeper: warming up"))
                     .toList();
-            assertThat(first).contains("Redis: (a) one thread, one name", "Redis: Goals");
+            assertThat(first).contains("Redis: (a) one thread, one name");
             assertThat(ResultsFile.read(saved).rounds(Scenario.ALONE, Peer.BARE_PAIR))
                     .hasSize(1);
-            assertThat(out.lines().toList()).contains("ZooKeeper: Goals");
+            assertThat(out.lines().toList()).contains("ZooKeeper: (a) one thread, one name");
             assertThat(process.waitFor()).isZero();
         } finally {
             process.destroy();

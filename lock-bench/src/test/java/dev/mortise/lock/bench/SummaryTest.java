@@ -31,26 +31,21 @@ final class SummaryTest {
     void aFigureIsTheMedianOfTheRunsMedians() {
         Summary summary = new Summary(List.of(run(400, 400, 400), run(400, 500, 500), run(400, 800, 800)));
         assertThat(summary.markdown())
-                .containsSubsequence("at 1 ms, µs | 500 | - |", "× floor | 0.80 | - |", "× closest peer | 1.20 | - |")
-                .contains("- Missed: lock-redis (f): at least 0.9 of the floor's speed: 0.80 (0.50 to 1.00)")
-                .doesNotContain("faster than every peer");
+                .contains("p50 ms", "| Redis | 0.50 | Spring Integration, pub/sub | 0.60 | 1.20 |")
+                .doesNotContain("etcd", "busy");
         assertThat(Pages.parse(summary.plot()).getDocumentElement().getTextContent())
                 .containsSubsequence("0.40", "0.50", "0.60");
     }
 
     @Test
-    void theBusyServiceComesFirstAndIsComparedWithTheBestPeer() {
+    void theBusyServiceIsComparedWithTheBestPeer() {
         Results results = run(400);
         add(results, Scenario.BUSY_200, Peer.MORTISE_REDIS, Measure.RATE, 7000);
         add(results, Scenario.BUSY_200, Peer.RLOCK, Measure.RATE, 3000);
         add(results, Scenario.BUSY_200, Peer.SHEDLOCK, Measure.RATE, 8000);
         Summary summary = new Summary(List.of(results));
 
-        assertThat(summary.markdown().lines().skip(2).findFirst().orElseThrow())
-                .startsWith("| **busy service, 200 threads:** locks per second | 7,000 |");
-        assertThat(summary.markdown())
-                .contains("- Missed: lock-redis (m): at least the rate of every peer: 0.88")
-                .doesNotContain("**(");
+        assertThat(summary.markdown()).contains("| Redis | 7,000 | ShedLock, polled | 8,000 | 0.88 |");
         assertThat(Pages.parse(summary.plot()).getDocumentElement().getTextContent())
                 .containsSubsequence("7,000", "8,000", "0.40")
                 .doesNotContain("3,000");
