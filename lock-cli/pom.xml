@@ -92,6 +92,12 @@
         </exclusion>
       </exclusions>
     </dependency>
+    <!-- The kit needs it. The parent's test scope would otherwise keep it out of the program. -->
+    <dependency>
+      <groupId>net.jqwik</groupId>
+      <artifactId>jqwik</artifactId>
+      <scope>runtime</scope>
+    </dependency>
   </dependencies>
 
   <build>
