@@ -107,6 +107,12 @@ class ReservationEndProperties extends VirtualTimeProperty {
         }
     }
 
+    /** With this seed, the dead payer's guard expires while the operator breaks it. */
+    @Test
+    void aGuardThatExpiresDuringTheBreakFreesTheName() {
+        aBrokenReservationIsFreeOnceItsPayerCannotRelyOnIt(938224541398475719L);
+    }
+
     /** The payer is alive, cut off, or has been dead for longer than its lease. */
     @Property(tries = 40, seed = "1")
     void aBrokenReservationIsFreeOnceItsPayerCannotRelyOnIt(@ForAll("seeds") long seed) {

@@ -69,24 +69,26 @@ public final class Revocation {
 
     /** The claim's lease reaches the reservation's deadline, but its user relies on it only while it holds the guard. */
     private Optional<Duration> revokeInUse(String name, Holder holder, String guard, LeaseOptions options) {
-        Inspection.Tried tried = Patience.ofCleanup(context)
-                .retryingUninterruptibly(() -> inspection.acquireOrFindHolder(guard, options));
-        if (tried.lease().isPresent()) {
-            try (Lease held = tried.lease().get()) {
-                return free(name, holder);
+        Duration lease = reliedOn(holder);
+        // The guard can end between the refusal and its adopt.
+        for (int attempt = 0; attempt < 3; attempt++) {
+            Inspection.Tried tried = Patience.ofCleanup(context)
+                    .retryingUninterruptibly(() -> inspection.acquireOrFindHolder(guard, options));
+            if (tried.lease().isPresent()) {
+                try (Lease held = tried.lease().get()) {
+                    return free(name, holder);
+                }
+            }
+            Optional<Duration> guarded = tried.claim()
+                    .filter(user -> user.lease().isPresent())
+                    .filter(user -> user.state() == Holder.State.BROKEN
+                            || close(guard, user, reliedOn(user)).isPresent())
+                    .map(this::reliedOn);
+            if (guarded.isPresent()) {
+                return close(name, holder, guarded.get().compareTo(lease) < 0 ? guarded.get() : lease);
             }
         }
-        Duration lease = reliedOn(holder);
-        return close(
-                name,
-                holder,
-                tried.claim()
-                        .filter(user -> user.lease().isPresent())
-                        .filter(user -> user.state() == Holder.State.BROKEN
-                                || close(guard, user, reliedOn(user)).isPresent())
-                        .map(this::reliedOn)
-                        .filter(shorter -> shorter.compareTo(lease) < 0)
-                        .orElse(lease));
+        return close(name, holder, lease);
     }
 
     /** How long the holder may rely on its claim after an adopt. */
