@@ -221,6 +221,8 @@ class EtcdBackendTest {
     /** Counts the backend's and gRPC's threads, whose number must not grow with the locks held. */
     private static long threads() {
         return Thread.getAllStackTraces().keySet().stream()
+                // These serve concurrent calls, and end when they are idle.
+                .filter(thread -> !thread.getName().startsWith("mortise-etcd-batch"))
                 .filter(thread -> thread.getName().startsWith("mortise-etcd")
                         || thread.getName().startsWith("grpc"))
                 .count();
