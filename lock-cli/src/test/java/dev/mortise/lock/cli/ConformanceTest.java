@@ -32,10 +32,11 @@ class ConformanceTest {
                         "lock-mongodb",
                         "lock-tck");
         List<Row> reported = new ArrayList<>();
-        for (String module : modules) {
-            Path folder = Path.of("..", module, "target", "lock-tck");
+        for (Row row : rows) {
+            Path folder = Path.of("..", row.module(), "target", "lock-tck");
             if (Files.isDirectory(folder)) {
-                try (DirectoryStream<Path> files = Files.newDirectoryStream(folder, "*.json")) {
+                // The kit's own model stores leave reports too, and have no row.
+                try (DirectoryStream<Path> files = Files.newDirectoryStream(folder, "*." + row.test() + ".json")) {
                     for (Path file : files) {
                         ConformanceTable.check(file).ifPresent(reported::add);
                     }
