@@ -7,11 +7,12 @@ import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
-import java.nio.file.attribute.PosixFileAttributeView;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -43,6 +44,9 @@ public final class FileFence {
     /** A listing can miss a token that is being renamed. */
     private static final int MOST_LISTINGS = 100;
 
+    /** A channel copies each transfer through a buffer outside the heap, which the thread then keeps. */
+    private static final int SLICE = 64 << 10;
+
     private final Path path;
 
     /** Does no I/O. The file need not exist, but its folder must. A symbolic link is followed. */
@@ -71,7 +75,7 @@ public final class FileFence {
         enter(fence, token);
         Optional<byte[]> content;
         try {
-            content = Optional.of(Files.readAllBytes(file));
+            content = Optional.of(contentOf(file));
         } catch (NoSuchFileException e) {
             content = Optional.empty();
         }
@@ -82,23 +86,21 @@ public final class FileFence {
 
     /**
      * Records the token, and replaces or creates the file. A crash or an {@link IOException} leaves the old or the new
-     * content, whole. The new file has the old one's POSIX permissions, and belongs to the caller.
+     * content, whole. The new file has the old one's POSIX permissions, and its group and owner if the caller may set them.
      *
      * @throws StaleTokenException if the file has seen a larger token
      */
     public void replace(long token, byte[] content) throws IOException {
-        ByteBuffer bytes = ByteBuffer.wrap(Objects.requireNonNull(content, "content"));
+        Objects.requireNonNull(content, "content");
         Path file = target();
         Path fence = fenceOf(file, token);
         Path draft = fence.resolve(token + "." + UUID.randomUUID() + ".draft");
         try {
             try (FileChannel out = FileChannel.open(draft, StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE)) {
                 enter(fence, token);
-                if (isPosix(file) && Files.exists(file)) {
-                    Files.setPosixFilePermissions(draft, Files.getPosixFilePermissions(file));
-                }
-                while (bytes.hasRemaining()) {
-                    out.write(bytes);
+                FileRights.copy(file, draft);
+                for (int done = 0; done < content.length; ) {
+                    done += out.write(slice(content, done));
                 }
                 out.force(true);
             }
@@ -111,6 +113,25 @@ public final class FileFence {
             Files.deleteIfExists(draft);
         }
         sync(folderOf(file));
+    }
+
+    private static byte[] contentOf(Path file) throws IOException {
+        try (FileChannel in = FileChannel.open(file)) {
+            // An array cannot have the largest size, so a file that is too large fails as in Files.readAllBytes.
+            byte[] content = new byte[(int) Math.min(in.size(), Integer.MAX_VALUE)];
+            for (int done = 0; done < content.length; ) {
+                int count = in.read(slice(content, done));
+                if (count < 0) {
+                    return Arrays.copyOf(content, done);
+                }
+                done += count;
+            }
+            return content;
+        }
+    }
+
+    private static ByteBuffer slice(byte[] content, int from) {
+        return ByteBuffer.wrap(content, from, Math.min(SLICE, content.length - from));
     }
 
     private Path target() throws IOException {
@@ -139,6 +160,7 @@ public final class FileFence {
             Path first = draft.resolve("1");
             try {
                 Files.createFile(first);
+                FileRights.share(folderOf(file), file, draft, first);
                 sync(draft);
                 Files.move(draft, fence, StandardCopyOption.ATOMIC_MOVE);
             } catch (FileSystemException e) {
@@ -159,12 +181,27 @@ public final class FileFence {
 
     private void enter(Path fence, long token) throws IOException {
         raise(fence, token);
+        touch(fence.resolve(Long.toString(token)));
         for (Matcher entry : entries(fence)) {
             if (Long.parseLong(entry.group(1)) < token) {
                 Files.deleteIfExists(fence.resolve(entry.group()));
             }
         }
         sync(fence);
+    }
+
+    /** Keeps a token in use from jobs that delete old files. Only its owner could set the time, but others may truncate it. */
+    private static void touch(Path token) {
+        try {
+            FileChannel.open(
+                            token,
+                            StandardOpenOption.WRITE,
+                            StandardOpenOption.TRUNCATE_EXISTING,
+                            LinkOption.NOFOLLOW_LINKS)
+                    .close();
+        } catch (IOException e) {
+            // A later holder has renamed it, or the caller may not write it. The fence works without the time.
+        }
     }
 
     private void raise(Path fence, long token) throws IOException {
@@ -204,13 +241,9 @@ public final class FileFence {
         return Objects.requireNonNull(file.getParent());
     }
 
-    private static boolean isPosix(Path file) {
-        return Files.getFileAttributeView(file, PosixFileAttributeView.class) != null;
-    }
-
     /** Other file systems cannot open a folder. */
     private static void sync(Path folder) throws IOException {
-        if (isPosix(folder)) {
+        if (FileRights.isUnix(folder)) {
             try (FileChannel channel = FileChannel.open(folder, StandardOpenOption.READ)) {
                 channel.force(true);
             }

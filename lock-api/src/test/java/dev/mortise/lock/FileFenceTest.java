@@ -10,11 +10,14 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.FileTime;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
+import java.util.Random;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -69,6 +72,53 @@ class FileFenceTest {
         assertThat(PosixFilePermissions.toString(Files.getPosixFilePermissions(file)))
                 .isEqualTo("r--rw----");
         assertThatThrownBy(() -> fence.read(5)).isInstanceOf(StaleTokenException.class);
+    }
+
+    @Test
+    void aTokenInUseSurvivesACleanUpOfOldFiles() throws Exception {
+        fence.replace(5, new byte[1]);
+        for (long token : new long[] {5, 6}) {
+            Files.setLastModifiedTime(Path.of(file + ".fence", "5"), FileTime.from(Instant.EPOCH));
+            fence.read(token);
+            assertThat(new ProcessBuilder("find", folder.toString(), "-mtime", "+7", "-delete")
+                            .start()
+                            .waitFor())
+                    .isZero();
+            assertThatThrownBy(() -> fence.read(token - 1)).isInstanceOf(StaleTokenException.class);
+        }
+    }
+
+    /** Uses a large file on 16 threads that stay alive. */
+    static final class ManyThreads {
+        private ManyThreads() {}
+
+        public static void main(String[] args) throws Exception {
+            FileFence fence = new FileFence(Path.of(args[0]));
+            ExecutorService threads = Executors.newFixedThreadPool(16);
+            try {
+                for (int i = 0; i < 16; i++) {
+                    threads.submit(() -> {
+                                fence.replace(1, fence.read(1).orElseThrow());
+                                return true;
+                            })
+                            .get();
+                }
+            } finally {
+                threads.shutdown();
+            }
+        }
+    }
+
+    @Test
+    @RealTime
+    void threadsKeepNoCopyOfTheFile() throws Exception {
+        byte[] content = new byte[LARGE + 1];
+        new Random(1).nextBytes(content);
+        Files.write(file, content);
+        Process process = java("-Xmx32m", ManyThreads.class.getName(), file.toString());
+        assertThat(process.getErrorStream()).asString(UTF_8).doesNotContain("OutOfMemoryError");
+        assertThat(process.waitFor()).isZero();
+        assertThat(Arrays.mismatch(Files.readAllBytes(file), content)).isEqualTo(-1);
     }
 
     @Test
@@ -135,15 +185,7 @@ class FileFenceTest {
     void aKilledOrPausedWriterLeavesAWholeFileAndBlocksNobody() throws Exception {
         for (long token = 2; token < 26; token += 2) {
             fence.replace(token - 1, new byte[0]);
-            Process writer = new ProcessBuilder(
-                            Path.of(System.getProperty("java.home"), "bin", "java")
-                                    .toString(),
-                            "-cp",
-                            "target/classes:target/test-classes",
-                            FileFenceTest.class.getName(),
-                            file.toString(),
-                            Long.toString(token))
-                    .start();
+            Process writer = java(FileFenceTest.class.getName(), file.toString(), Long.toString(token));
             try {
                 await().atMost(Duration.ofSeconds(30))
                         .pollInterval(Duration.ofMillis(token))
@@ -166,6 +208,13 @@ class FileFenceTest {
                 writer.destroyForcibly().waitFor();
             }
         }
+    }
+
+    private static Process java(String... arguments) throws IOException {
+        ProcessBuilder builder = new ProcessBuilder(
+                System.getProperty("java.home") + "/bin/java", "-cp", "target/classes:target/test-classes");
+        Collections.addAll(builder.command(), arguments);
+        return builder.start();
     }
 
     private static void signal(String name, Process process) throws Exception {
