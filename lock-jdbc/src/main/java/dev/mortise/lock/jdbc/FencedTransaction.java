@@ -4,9 +4,8 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.jdbc.FenceRows.Access;
 import java.lang.System.Logger.Level;
 import java.sql.Connection;
-import java.sql.ResultSet;
 import java.sql.SQLException;
-import java.sql.Statement;
+import java.sql.Savepoint;
 import java.util.List;
 import javax.sql.DataSource;
 import org.jspecify.annotations.Nullable;
@@ -26,22 +25,22 @@ final class FencedTransaction {
 
     static <T extends @Nullable Object, E extends Exception> T run(
             DataSource dataSource, List<Lease> leases, boolean read, JdbcFence.Body<T, E> body) throws SQLException, E {
-        Connection connection = dataSource.getConnection();
+        Connection connection = Transactions.borrow(dataSource);
         boolean restoresAutoCommit = false;
         try {
             boolean autoCommit = connection.getAutoCommit();
-            connection.setAutoCommit(false);
             try {
+                connection.setAutoCommit(false);
                 check(connection, leases, read);
                 String mark = mark(connection, "SAVEPOINT mortise_fence");
                 T result = body.call(connection);
                 requireSameTransaction(connection, mark);
-                connection.commit();
+                Transactions.commit(connection);
                 restoresAutoCommit = autoCommit;
                 return result;
             } catch (Throwable e) {
                 try {
-                    connection.rollback();
+                    Transactions.rollback(connection);
                     restoresAutoCommit = autoCommit;
                 } catch (SQLException rollback) {
                     e.addSuppressed(rollback);
@@ -53,7 +52,7 @@ final class FencedTransaction {
             // commit.
             try (connection) {
                 if (restoresAutoCommit) {
-                    connection.setAutoCommit(true);
+                    Transactions.restoreAutoCommit(connection);
                 }
             } catch (SQLException e) {
                 System.getLogger("dev.mortise.lock.jdbc").log(Level.DEBUG, "could not return a connection", e);
@@ -63,6 +62,10 @@ final class FencedTransaction {
 
     /** Repeats the checks after a conflict or for a missing table, which is safe because the body has not run. */
     private static void check(Connection connection, List<Lease> leases, boolean read) throws SQLException {
+        // On PostgreSQL, a full rollback would undo the pool's SET statements, and the body could use another schema.
+        Savepoint afterPool = FenceRows.databaseOf(connection).equals("PostgreSQL") && Transactions.hasBegun(connection)
+                ? connection.setSavepoint()
+                : null;
         for (int tries = 1; ; tries++) {
             try {
                 FenceRows rows = new FenceRows(connection);
@@ -81,7 +84,12 @@ final class FencedTransaction {
                 if (!mayLackTable && !(conflict && tries < MOST_CHECKS)) {
                     throw e;
                 }
-                connection.rollback();
+                if (tries == 1 && afterPool != null) {
+                    connection.rollback(afterPool);
+                    connection.commit();
+                } else {
+                    connection.rollback();
+                }
                 if (mayLackTable) {
                     JdbcFence.createTable(connection);
                 }
@@ -116,14 +124,6 @@ final class FencedTransaction {
             case "H2" -> "SELECT TRANSACTION_ID()";
             default -> savepoint;
         };
-        try (Statement statement = connection.createStatement()) {
-            if (!statement.execute(sql)) {
-                return "";
-            }
-            try (ResultSet id = statement.getResultSet()) {
-                id.next();
-                return String.valueOf(id.getString(1));
-            }
-        }
+        return String.valueOf(Transactions.execute(connection, sql));
     }
 }

@@ -52,6 +52,8 @@ public final class JdbcFence {
      *
      * @return the body's result, after the commit
      * @throws StaleTokenException if the database has seen a later holder; the body did not run
+     * @throws IllegalStateException if the data source gives a connection on which the caller's transaction has begun. That
+     *     transaction is left as it was: use {@link #check} in it
      * @throws SQLException if the database reports an error, or the body ended the transaction. If the connection breaks
      *     during the commit, the transaction may have committed
      */
@@ -92,10 +94,15 @@ public final class JdbcFence {
      * migration creates the table. Several processes may call it at once.
      *
      * @throws SQLFeatureNotSupportedException if the database is not supported
+     * @throws IllegalStateException if the data source gives a connection on which the caller's transaction has begun
      * @throws SQLException if the table is missing and cannot be created
      */
     public void createTable(DataSource dataSource) throws SQLException {
-        try (Connection connection = dataSource.getConnection()) {
+        try (Connection connection = Transactions.borrow(dataSource)) {
+            if (Transactions.hasBegun(connection)) {
+                // On PostgreSQL, the rollback of a failed read would undo the pool's SET statements.
+                Transactions.commit(connection);
+            }
             createTable(connection);
         }
     }
@@ -118,12 +125,12 @@ public final class JdbcFence {
         try (Statement statement = connection.createStatement()) {
             statement.execute(sql);
             if (!connection.getAutoCommit()) {
-                connection.commit();
+                Transactions.commit(connection);
             }
             return Optional.empty();
         } catch (SQLException e) {
             if (!connection.getAutoCommit()) {
-                connection.rollback();
+                Transactions.rollback(connection);
             }
             return Optional.of(e);
         }

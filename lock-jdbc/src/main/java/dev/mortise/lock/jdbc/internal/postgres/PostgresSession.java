@@ -23,7 +23,7 @@ import org.jspecify.annotations.Nullable;
  * <p>It cancels every request that it gives up. A commit that waits for a standby ignores both {@code statement_timeout}
  * and a closed socket, so each timeout would otherwise leave a session on the server.
  */
-final class PostgresSession extends ServerSession {
+public final class PostgresSession extends ServerSession {
     /**
      * Sets the isolation for the request's implicit transaction. If the driver splits the request, the statement runs
      * under the session's isolation, which is safe but causes retries.
@@ -137,18 +137,26 @@ final class PostgresSession extends ServerSession {
     /** Costs no round trip unless a transaction is open. */
     @Override
     public void requireNoTransaction() throws SQLException {
+        if (isInTransaction(connection)) {
+            if (connection.getAutoCommit() || !source.isExclusive(connection) || hasWritten()) {
+                throw transactionOpen(null);
+            }
+            // A rollback would undo the SET statements that the pool ran on a new connection.
+            connection.commit();
+        }
+    }
+
+    /** Whether a transaction is open. It sends nothing to the server. */
+    public static boolean isInTransaction(Connection connection) throws SQLException {
         try {
             // This call changes nothing, but fails inside a transaction.
             connection.setReadOnly(connection.isReadOnly());
+            return false;
         } catch (SQLException e) {
             if (!SqlErrors.state(e).equals("25001")) {
                 throw e;
             }
-            if (connection.getAutoCommit() || !source.isExclusive(connection) || hasWritten()) {
-                throw transactionOpen(e);
-            }
-            // A rollback would undo the SET statements that the pool ran on a new connection.
-            connection.commit();
+            return true;
         }
     }
 
