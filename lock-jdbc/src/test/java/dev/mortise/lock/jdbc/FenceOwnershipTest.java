@@ -159,6 +159,10 @@ class FenceOwnershipTest {
             run(only, DEBIT);
             assertThatIllegalStateException().isThrownBy(() -> credit(shared));
             only.rollback();
+            if (kind != TestStore.Kind.H2 && kind != TestStore.Kind.SQLITE) {
+                run(only, "SELECT * FROM account");
+                assertThatIllegalStateException().isThrownBy(() -> credit(shared));
+            }
         }
         assertThat(balances()).containsExactly(100L, 10L);
     }
