@@ -16,6 +16,7 @@ import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.SQLException;
+import java.sql.Statement;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -41,7 +42,7 @@ final class Application {
     private final List<Connection> transactions = new ArrayList<>();
     private final String uri;
     private final Properties login = new Properties();
-    private Commands recipes;
+    private final Map<String, Commands> commands = new HashMap<>();
 
     private Application(LockClient locks, String uri, Map<String, String> options) {
         this.locks = locks;
@@ -104,23 +105,28 @@ final class Application {
             case "fence" -> fence(name, Long.parseLong(words[2]));
             case "begin" -> lockInTransaction(name);
             case "commit" -> commit();
-            default -> recipes().execute(locks, name, words);
+            case "snapshot" -> snapshot();
+            case "check" -> checkInSnapshot(name, Long.parseLong(words[2]));
+            case "file" -> commands("FileCommands").execute(locks, name, words);
+            default -> commands("RecipeCommands").execute(locks, name, words);
         };
     }
 
     /** Commands that do not compile against every release. */
     interface Commands {
-        Object execute(LockClient locks, String name, String[] words) throws InterruptedException;
+        Object execute(LockClient locks, String name, String[] words) throws Exception;
     }
 
-    private Commands recipes() throws ReflectiveOperationException {
-        if (recipes == null) {
-            recipes = Class.forName(getClass().getPackageName() + ".RecipeCommands")
-                    .asSubclass(Commands.class)
-                    .getDeclaredConstructor()
-                    .newInstance();
+    private Commands commands(String type) throws ReflectiveOperationException {
+        if (!commands.containsKey(type)) {
+            commands.put(
+                    type,
+                    Class.forName(getClass().getPackageName() + "." + type)
+                            .asSubclass(Commands.class)
+                            .getDeclaredConstructor()
+                            .newInstance());
         }
-        return recipes;
+        return commands.get(type);
     }
 
     private String keep(Optional<Lease> lease) {
@@ -156,6 +162,30 @@ final class Application {
             return "accepted";
         } catch (StaleTokenException e) {
             return "stale " + e.newest();
+        }
+    }
+
+    private String snapshot() throws SQLException {
+        Connection transaction = begin();
+        transactions.add(transaction);
+        transaction.setTransactionIsolation(Connection.TRANSACTION_REPEATABLE_READ);
+        try (Statement statement = transaction.createStatement()) {
+            statement.execute("SELECT COUNT(*) FROM mortise_fence");
+        }
+        return "taken";
+    }
+
+    /** Rolls back, so that the token is not recorded. */
+    private String checkInSnapshot(String resource, long token) throws SQLException {
+        Connection transaction = transactions.remove(0);
+        try {
+            new JdbcFence().check(transaction, resource, token);
+            return "accepted";
+        } catch (SQLException e) {
+            return "40001".equals(e.getSQLState()) || e.getErrorCode() == 1020 ? "conflict" : e.toString();
+        } finally {
+            transaction.rollback();
+            transaction.close();
         }
     }
 

@@ -18,6 +18,15 @@ record MixedRecipes(ApplicationProcess one, ApplicationProcess other) {
         }
     }
 
+    /** The names are not reserved yet, so only the flag in the guard's owner id says that the reservation has not ended. */
+    void seeAReservationThatIsOpening() throws IOException {
+        String id = one.call("opening tour");
+        assertThat(other.call("remains " + id)).isEqualTo("true");
+        assertThat(one.call("opened")).isEqualTo("true");
+        assertThat(other.call("cancel " + id)).isEqualTo("DONE");
+        assertThat(other.call("remains " + id)).isEqualTo("false");
+    }
+
     void sharePermits() throws IOException {
         assertThat(one.number("permit pool")).isPositive();
         assertThat(other.number("permit pool")).isPositive();

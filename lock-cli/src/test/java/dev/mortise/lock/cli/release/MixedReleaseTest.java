@@ -42,7 +42,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 @MethodSource("releases")
 class MixedReleaseTest {
     /** Oldest first. */
-    private static final List<String> RELEASES = List.of("b0ef2bb", "da8d26c", "92c31e61");
+    private static final List<String> RELEASES = List.of("b0ef2bb", "da8d26c", "92c31e61", "76353c7f");
 
     enum Kind {
         SQLITE,
@@ -83,6 +83,7 @@ class MixedReleaseTest {
     private static ReleasedBuild build;
     private static boolean sinceSecond;
     private static boolean sinceThird;
+    private static boolean sinceFourth;
 
     @Parameter
     private String release;
@@ -99,6 +100,10 @@ class MixedReleaseTest {
         sinceThird = RELEASES.indexOf(release) >= 2;
         if (sinceThird) {
             build.compile(RecipeCommands.class);
+        }
+        sinceFourth = RELEASES.indexOf(release) >= 3;
+        if (sinceFourth) {
+            build.compile(FileCommands.class);
         }
     }
 
@@ -159,6 +164,9 @@ class MixedReleaseTest {
             if (database) {
                 assertThat(old.call("fence resource 100")).isEqualTo("accepted");
             }
+            if (sinceFourth) {
+                assertThat(old.call("file 100 " + folder.resolve("stored"))).isEqualTo("[100]");
+            }
             if (sinceSecond) {
                 assertThat(old.call("slot job 1000")).isEqualTo("true");
             }
@@ -209,6 +217,9 @@ class MixedReleaseTest {
                         if (tickets) {
                             recipes.shareReservations();
                         }
+                        if (tickets && sinceFourth) {
+                            recipes.seeAReservationThatIsOpening();
+                        }
                     }
                 }
                 excludes(old, current);
@@ -216,6 +227,16 @@ class MixedReleaseTest {
                 contend(old, current);
                 if (database) {
                     shareTheFence(old, current);
+                }
+                if (sinceFourth) {
+                    shareAFile(old, current, folder.resolve("stored"));
+                    assertThat(current.call("file 100 " + folder.resolve("new")))
+                            .isEqualTo("[100]");
+                    shareAFile(current, old, folder.resolve("new"));
+                }
+                if (sinceFourth && kind.name().matches("(MARIADB|MYSQL)_.*")) {
+                    detectsARepeatedWrite(old, current);
+                    detectsARepeatedWrite(current, old);
                 }
                 if (database && kind != Kind.SQLITE) {
                     excludesInATransaction(old, current);
@@ -292,6 +313,24 @@ class MixedReleaseTest {
         assertThat(current.call("fence resource 99")).isEqualTo("stale 100");
         assertThat(current.call("fence resource 101")).isEqualTo("accepted");
         assertThat(old.call("fence resource 100")).isEqualTo("stale 101");
+    }
+
+    /** The creator has written the file with token 100. */
+    private static void shareAFile(ApplicationProcess creator, ApplicationProcess other, Path file) throws IOException {
+        assertThat(other.call("file 99 " + file)).isEqualTo("stale");
+        assertThat(other.call("file 101 " + file)).isEqualTo("[100][101]");
+        assertThat(creator.call("file 100 " + file)).isEqualTo("stale");
+        assertThat(creator.call("file 102 " + file)).isEqualTo("[100][101][102]");
+    }
+
+    /** A second write with the same token changes only the row {@code NAME repeats}. */
+    private static void detectsARepeatedWrite(ApplicationProcess writer, ApplicationProcess next) throws IOException {
+        assertThat(writer.call("fence repeated 100")).isEqualTo("accepted");
+        next.call("snapshot");
+        assertThat(writer.call("fence repeated 100")).isEqualTo("accepted");
+        assertThat(next.call("check repeated 101")).isEqualTo("conflict");
+        next.call("snapshot");
+        assertThat(next.call("check repeated 101")).isEqualTo("accepted");
     }
 
     private static void excludesInATransaction(ApplicationProcess holder, ApplicationProcess rival) throws IOException {

@@ -7,21 +7,27 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.FutureTask;
 
 /** The commands of {@link Application} that need the third release or a later one. */
 final class RecipeCommands implements Application.Commands {
     private static final Duration LONG = Duration.ofMinutes(10);
 
     private final List<Lease> held = new ArrayList<>();
+    private CompletableFuture<Boolean> proceed;
+    private FutureTask<Boolean> opening;
 
     @Override
-    public Object execute(LockClient locks, String name, String[] words) throws InterruptedException {
+    public Object execute(LockClient locks, String name, String[] words) throws Exception {
         return switch (words[0]) {
             case "offer" ->
                 locks.all(name + 1, name + 2)
                         .tryReserve(LONG)
                         .map(Reservation::id)
                         .orElse("refused");
+            case "opening" -> open(locks, name);
+            case "opened" -> proceed.complete(true) && opening.get();
             case "remains" -> locks.reservation(words[1]).remaining().isPresent();
             case "extend" -> locks.reservation(words[1]).extend(LONG.multipliedBy(2));
             case "complete" -> locks.reservation(words[1]).complete(leases -> {});
@@ -33,6 +39,17 @@ final class RecipeCommands implements Application.Commands {
             case "leave" -> held.remove(0).release();
             default -> throw new IllegalArgumentException("unknown command " + words[0]);
         };
+    }
+
+    /** Returns the id of a reservation whose callback waits for the command "opened". */
+    private String open(LockClient locks, String name) throws Exception {
+        CompletableFuture<String> id = new CompletableFuture<>();
+        proceed = new CompletableFuture<>();
+        opening = new FutureTask<>(() -> locks.lock(name)
+                .tryReserve(LONG, (reservation, leases) -> id.complete(reservation) && proceed.get())
+                .isPresent());
+        new Thread(opening).start();
+        return id.get();
     }
 
     private static Duration patience(String[] words) {
