@@ -17,6 +17,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
+import java.util.function.Consumer;
 import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
 import org.springframework.aop.ProxyMethodInvocation;
@@ -77,7 +78,7 @@ final class LockedCall {
 
     @Nullable
     Object run() throws Throwable {
-        Runnable end = beans.calls().beginCall();
+        Consumer<CompletableFuture<?>> end = beans.calls().beginCall();
         CompletableFuture<?> work = CompletableFuture.completedFuture(null);
         try {
             if (method.isFenced()) {
@@ -106,13 +107,12 @@ final class LockedCall {
             }
             throw e;
         } finally {
-            CompletableFuture<?> unused = work.whenComplete((value, failure) -> {
+            end.accept(work.whenComplete((value, failure) -> {
                 if (failure != null) {
                     observation.failed(failure);
                 }
                 observation.stop();
-                end.run();
-            });
+            }));
         }
     }
 

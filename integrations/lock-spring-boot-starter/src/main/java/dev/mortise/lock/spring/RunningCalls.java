@@ -2,14 +2,15 @@ package dev.mortise.lock.spring;
 
 import dev.mortise.lock.LockClient;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.HashSet;
-import java.util.List;
 import java.util.Map;
-import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.context.properties.bind.Binder;
@@ -24,30 +25,43 @@ import org.springframework.context.event.ContextClosedEvent;
 final class RunningCalls implements ApplicationListener<ContextClosedEvent>, DisposableBean {
     static final String BEAN = "mortiseRunningCalls";
 
-    private final Map<Object, CompletableFuture<Void>> calls = new ConcurrentHashMap<>();
+    /** Each call has its thread until the method returns. Its future can complete later. */
+    private final Map<CompletableFuture<Void>, Optional<Thread>> calls = new ConcurrentHashMap<>();
+
     private final ConfigurableApplicationContext context;
 
     RunningCalls(ConfigurableApplicationContext context) {
         this.context = context;
     }
 
-    /** Returns the action that ends the call. */
-    Runnable beginCall() {
+    /** Tracks this thread's call until the returned action is given its work, and that has completed. */
+    Consumer<CompletableFuture<?>> beginCall() {
         CompletableFuture<Void> call = new CompletableFuture<>();
-        Object id = new Object();
-        calls.put(id, call);
-        return () -> {
-            calls.remove(id);
-            call.complete(null);
+        calls.put(call, Optional.of(Thread.currentThread()));
+        return work -> {
+            calls.replace(call, Optional.empty());
+            CompletableFuture<?> unused = work.whenComplete((value, failure) -> {
+                calls.remove(call);
+                call.complete(null);
+            });
         };
     }
 
     /** Completes when the calls that have begun since the last use of this method have ended. */
     CompletableFuture<Void> drain() {
-        return CompletableFuture.allOf(List.copyOf(calls.keySet()).stream()
-                .map(calls::remove)
-                .filter(Objects::nonNull)
+        return CompletableFuture.allOf(calls.entrySet().stream()
+                .filter(call -> calls.remove(call.getKey()) != null)
+                .filter(call ->
+                        call.getValue().filter(RunningCalls::awaitsShutdown).isEmpty())
+                .map(Map.Entry::getKey)
                 .toArray(CompletableFuture<?>[]::new));
+    }
+
+    /** {@code SpringApplication.exit} closes the context on its own thread, and {@code System.exit} waits for another. */
+    private static boolean awaitsShutdown(Thread thread) {
+        return thread.equals(Thread.currentThread())
+                || Arrays.stream(thread.getStackTrace())
+                        .anyMatch(frame -> frame.getClassName().equals("java.lang.Shutdown"));
     }
 
     /** Orders the destruction: the other beans, then this one, then the clients, then what they depend on. */

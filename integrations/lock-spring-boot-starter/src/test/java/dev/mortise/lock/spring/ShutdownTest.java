@@ -3,11 +3,19 @@ package dev.mortise.lock.spring;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.RealTime;
+import java.lang.ProcessBuilder.Redirect;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.boot.SpringApplication;
+import org.springframework.boot.autoconfigure.aop.AopAutoConfiguration;
+import org.springframework.boot.test.util.TestPropertyValues;
 import org.springframework.context.SmartLifecycle;
+import org.springframework.context.annotation.AnnotationConfigApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.scheduling.annotation.EnableScheduling;
@@ -84,6 +92,40 @@ class ShutdownTest extends Applications {
         Phase first() {
             return new Phase(Integer.MAX_VALUE, events);
         }
+    }
+
+    static class Exit {
+        @Locked(name = "exit", atMostEvery = "1h")
+        public void run(Runnable exit) {
+            exit.run();
+        }
+
+        public static void main(String[] arguments) {
+            var context = new AnnotationConfigApplicationContext();
+            TestPropertyValues.of("mortise.test-mode=true", "spring.lifecycle.timeout-per-shutdown-phase=1h")
+                    .applyTo(context);
+            context.register(MortiseAutoConfiguration.class, AopAutoConfiguration.class, Exit.class);
+            context.refresh();
+            context.registerShutdownHook();
+            context.getBean(Exit.class)
+                    .run(() ->
+                            System.exit(arguments[0].equals("spring") ? SpringApplication.exit(context, () -> 7) : 7));
+        }
+    }
+
+    @RealTime
+    @ParameterizedTest
+    @ValueSource(strings = {"spring", "system"})
+    void aJobThatExitsDoesNotWaitForItself(String how) throws Exception {
+        String java = ProcessHandle.current().info().command().orElseThrow();
+        Process process = new ProcessBuilder(
+                        java, "-cp", System.getProperty("java.class.path"), Exit.class.getName(), how)
+                .redirectOutput(Redirect.DISCARD)
+                .redirectError(Redirect.DISCARD)
+                .start();
+        AutoCloseable unused = own(process::destroyForcibly);
+        assertThat(process.onExit()).succeedsWithin(Duration.ofSeconds(60));
+        assertThat(process.exitValue()).isEqualTo(7);
     }
 
     @Test
