@@ -76,8 +76,10 @@ class BootRedisTest {
     }
 
     private static void assertRefused(ApplicationContextRunner application, String... words) {
-        application.run(context ->
-                assertThat(context).getFailure().hasMessageContainingAll(words).hasMessageNotContaining("hunter2"));
+        application.run(context -> assertThat(context)
+                .getFailure()
+                .hasMessageContainingAll(words)
+                .hasMessageNotContainingAny("hunter2", "password-file", "=FILE", "tls=", "sentinel-password"));
     }
 
     @Test
@@ -97,7 +99,8 @@ class BootRedisTest {
             assertLocksIn(uri, application("host=127.0.0.1", port, "username=app", "password=" + PASSWORD));
             assertLocksIn(uri, application("host=127.0.0.1", port, "password=other"));
             assertLocksIn(uri + "/2", application("url=" + uri + "/2", "port=" + server.port()));
-            assertRefused(application("host=127.0.0.1", port, "password=hunter2"), "WRONGPASS");
+            assertRefused(application("host=127.0.0.1", port, "password=hunter2"), "WRONGPASS", "redis.username");
+            assertRefused(application("host=127.0.0.1", port), "NOAUTH", "redis.username");
         }
     }
 
@@ -133,11 +136,13 @@ class BootRedisTest {
                             bundle + "keystore.certificate=file:" + certificates.pem("client"),
                             bundle + "keystore.private-key=file:" + certificates.key("client"));
             assertLocksIn("redis://127.0.0.1:" + secure.port(), application);
-            assertRefused(application.withPropertyValues(trust + certificates.pem("other-ca")), "not trusted");
+            assertRefused(
+                    application.withPropertyValues(trust + certificates.pem("other-ca")), "not trusted", "ssl.bundle");
             assertRefused(
                     application.withPropertyValues(bundle + "options.enabled-protocols=TLSv1.2"), "protocol_version");
             assertRefused(application("url=rediss://127.0.0.1:" + port), "not trusted");
             assertRefused(application("host=127.0.0.1", "port=" + port, "ssl.enabled=true"), "not trusted");
+            assertRefused(application("host=127.0.0.1", "port=" + port), "ssl.enabled");
         }
     }
 
@@ -154,6 +159,9 @@ class BootRedisTest {
                             "sentinel.password=watcher",
                             "password=hunter2",
                             "database=4"));
+            assertRefused(
+                    application("sentinel.nodes=" + uri.split("/", -1)[2], "sentinel.master=mymaster"),
+                    "sentinel.password");
         }
     }
 

@@ -61,6 +61,8 @@ final class ManagedBackend implements LockBackend {
                         null);
             }
             connected = backend;
+        } catch (LockStoreException e) {
+            throw source.explained(e);
         } finally {
             if (connected == null || closed) {
                 closeOwned();
@@ -109,7 +111,11 @@ final class ManagedBackend implements LockBackend {
 
     @Override
     public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
-        return target().acquire(claim, patience);
+        try {
+            return target().acquire(claim, patience);
+        } catch (LockStoreException e) {
+            throw source.explained(e);
+        }
     }
 
     @Override

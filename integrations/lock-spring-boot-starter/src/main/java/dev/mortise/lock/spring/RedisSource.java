@@ -1,5 +1,6 @@
 package dev.mortise.lock.spring;
 
+import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.redis.RedisProvider;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
@@ -21,6 +22,19 @@ final class RedisSource implements StoreSource {
     private static final String PROPERTIES = "spring.data.redis.";
     private static final String CONFIGURATION = "org.springframework.data.redis.connection.RedisConfiguration";
     private static final List<String> OPTIONS = List.of("prefix", "replicas");
+
+    /** A word of the store's advice, which is about its URI, and the advice for Boot's properties. The first match counts. */
+    private static final List<List<String>> REMEDIES = List.of(
+            List.of("sentinel-password", "check " + PROPERTIES + "sentinel.username and sentinel.password"),
+            List.of("password-file", "check " + PROPERTIES + "username and password"),
+            List.of("trust=", "add its CA certificate to the truststore of " + PROPERTIES + "ssl.bundle"),
+            List.of(
+                    "identity=",
+                    "put a certificate that the server trusts in the keystore of " + PROPERTIES + "ssl.bundle"),
+            List.of("tls=", "set " + PROPERTIES + "ssl.enabled as the server requires"),
+            List.of("redis+cluster:", "set " + PROPERTIES + "cluster.nodes"),
+            List.of("redis+sentinel:", "name the master, or set " + PROPERTIES + "sentinel.*"),
+            List.of("redis:", "set " + PROPERTIES + "host instead of cluster.* or sentinel.*"));
 
     private final StoreUri uri;
     private final @Nullable SslBundle bundle;
@@ -81,6 +95,22 @@ final class RedisSource implements StoreSource {
     @Override
     public String scheme() {
         return uri.scheme();
+    }
+
+    @Override
+    public LockStoreException explained(LockStoreException e) {
+        String message = String.valueOf(e.getMessage());
+        int advice = message.lastIndexOf("; ");
+        for (List<String> remedy : REMEDIES) {
+            if (message.indexOf(remedy.get(0), advice) >= 0) {
+                String tried = message.substring(e.store().length() + 2, advice);
+                boolean effect = e.mayHaveTakenEffect();
+                return e.isTransient()
+                        ? LockStoreException.transientFailure(e.store(), tried, remedy.get(1), effect, e.getCause())
+                        : LockStoreException.permanentFailure(e.store(), tried, remedy.get(1), effect, e.getCause());
+            }
+        }
+        return e;
     }
 
     @Override

@@ -1,5 +1,6 @@
 package dev.mortise.lock.spring;
 
+import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import java.util.function.Consumer;
@@ -17,4 +18,9 @@ interface StoreSource {
      * @throws IllegalArgumentException if an option is invalid
      */
     LockBackend open(BackendContext context, Consumer<AutoCloseable> owned);
+
+    /** Replaces advice that does not apply to this kind of configuration. */
+    default LockStoreException explained(LockStoreException failure) {
+        return failure;
+    }
 }
