@@ -23,6 +23,7 @@ import org.springframework.transaction.CannotCreateTransactionException;
 import org.springframework.transaction.IllegalTransactionStateException;
 import org.springframework.transaction.TransactionManager;
 import org.springframework.transaction.annotation.TransactionManagementConfigurer;
+import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
@@ -36,6 +37,11 @@ final class Fences {
 
     /** Some drivers convert the timeout to an int of milliseconds. */
     private static final int MOST_WAIT_SECONDS = 1_000_000;
+
+    private record Row(DataSource database, String name) {}
+
+    /** The fence rows that this thread's transactions have locked, and the connection holder of each. */
+    private static final ThreadLocal<Map<Row, Object>> LOCKED_ROWS = ThreadLocal.withInitial(ConcurrentHashMap::new);
 
     private final BeanFactory beans;
     private final Environment environment;
@@ -96,13 +102,33 @@ final class Fences {
 
     void check(LockedMethod method, List<Lease> leases, Duration patience) {
         DataSource database = Objects.requireNonNull(databases.get(method.transactionManager()));
-        if (!TransactionSynchronizationManager.isActualTransactionActive()
-                || !TransactionSynchronizationManager.hasResource(database)) {
+        Object transaction = TransactionSynchronizationManager.getResource(database);
+        if (!TransactionSynchronizationManager.isActualTransactionActive() || transaction == null) {
             throw new IllegalTransactionStateException(method + " is fenced, but its database has no open transaction;"
                     + " enable transaction management, and name the method's transaction manager in @Transactional");
         }
+        Map<Row, Object> locked = LOCKED_ROWS.get();
+        List<Row> rows =
+                leases.stream().map(lease -> new Row(database, lease.name())).toList();
+        if (rows.stream().anyMatch(row -> !transaction.equals(locked.getOrDefault(row, transaction)))) {
+            throw new IllegalTransactionStateException(method + " would wait for its own thread, whose suspended"
+                    + " transaction has passed the fence of the same lock; join that transaction instead of using"
+                    + " REQUIRES_NEW, or remove fenced from one of the methods");
+        }
         Jdbc.check(database, method, leases, (int)
                 Math.max(LEAST_WAIT_SECONDS, Math.min(patience.toSeconds() + 1, MOST_WAIT_SECONDS)));
+        rows.forEach(row -> locked.put(row, transaction));
+        TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+            @Override
+            public void savepointRollback(Object savepoint) {
+                beforeCompletion();
+            }
+
+            @Override
+            public void beforeCompletion() {
+                rows.forEach(locked::remove);
+            }
+        });
     }
 
     /** Loaded only by applications that fence, because spring-jdbc is optional. */
