@@ -1,42 +1,44 @@
 package dev.mortise.lock.spring;
 
-import java.time.temporal.Temporal;
 import java.util.Arrays;
 import java.util.Collection;
-import java.util.Date;
 import java.util.HashMap;
-import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.stream.IntStream;
+import org.hibernate.LockMode;
 import org.hibernate.collection.spi.PersistentCollection;
 import org.hibernate.engine.spi.EntityEntry;
 import org.hibernate.engine.spi.SessionImplementor;
 import org.hibernate.persister.entity.EntityPersister;
 import org.hibernate.type.CollectionType;
+import org.hibernate.type.OneToOneType;
 import org.hibernate.type.Type;
 import org.jspecify.annotations.Nullable;
 import org.springframework.transaction.support.ResourceHolderSupport;
 
 /** An entity of the caller's persistence context, and how its row differs from what was loaded. */
 final class CachedEntity {
+    final EntityEntry entry;
+    final EntityPersister persister;
     private final SessionImplementor session;
     private final Object entity;
-    private final EntityEntry entry;
-    private final EntityPersister persister;
     private final Type[] types;
 
     /** The objects that the caller may refer to. */
     private final @Nullable Object[] values;
 
     /** The values when they were read. A read-only entity has no record of those. */
-    private final @Nullable Object[] loaded;
+    final @Nullable Object[] loaded;
 
     /** The database's values that differ, by the index of their property. */
-    private final Map<Integer, @Nullable Object> newValues = new HashMap<>();
+    final Map<Integer, @Nullable Object> newValues = new HashMap<>();
 
-    private boolean deleted;
-    private boolean changedCollection;
+    boolean deleted;
+    boolean changedCollection;
+
+    /** Hibernate's refresh would join that target, and set the reference to null. */
+    boolean cascadesToHiddenTarget;
 
     CachedEntity(SessionImplementor session, Object entity, EntityEntry entry) {
         this.session = session;
@@ -48,47 +50,37 @@ final class CachedEntity {
         loaded = Objects.requireNonNullElseGet(entry.getLoadedState(), values::clone);
     }
 
-    EntityPersister persister() {
-        return persister;
+    /** The indexes of the properties, without those that Hibernate has added itself. */
+    IntStream properties() {
+        return IntStream.range(0, types.length)
+                .filter(i -> !persister.getPropertyNames()[i].matches("_.*Backref|_identifierMapper"));
     }
 
-    Object id() {
-        return entry.getId();
-    }
-
-    @Nullable
-    Object loaded(int property) {
-        return loaded[property];
-    }
-
-    void found(int property, @Nullable Object value) {
-        newValues.put(property, value);
-    }
-
-    void foundChangedCollection() {
-        changedCollection = true;
-    }
-
-    void foundDeleted() {
-        deleted = true;
-    }
-
-    boolean isDeleted() {
-        return deleted;
-    }
-
-    boolean hasChangedCollection() {
-        return changedCollection;
+    /** Whether this transaction has certainly written the column. An insert also fills those that it leaves out. */
+    boolean wrote(int property) {
+        boolean wholeRow =
+                !persister.getEntityMetamodel().isDynamicUpdate() && persister.getPropertySpaces().length == 1;
+        boolean filled = loaded[property] == null && !persister.getPropertyInsertability()[property];
+        return entry.getLockMode() == LockMode.WRITE
+                && !(types[property] instanceof OneToOneType)
+                && (persister.getPropertyUpdateability()[property] ? wholeRow : filled);
     }
 
     boolean hasChanged() {
         return deleted || changedCollection || !newValues.isEmpty();
     }
 
-    List<String> changedProperties() {
-        return newValues.keySet().stream()
-                .map(i -> persister.getPropertyNames()[i])
-                .toList();
+    /** A read-only entity also differs from its row if the caller has changed it in memory. */
+    boolean mayHaveCallersState() {
+        return entry.getLoadedState() == null && persister.isMutable() && !newValues.isEmpty();
+    }
+
+    String describeChange() {
+        return this
+                + newValues.keySet().stream()
+                        .map(i -> persister.getPropertyNames()[i])
+                        .toList()
+                        .toString();
     }
 
     boolean hasNewVersion() {
@@ -99,8 +91,9 @@ final class CachedEntity {
         return persister.getVersionMapping().getVersionAttribute().getStateArrayPosition();
     }
 
-    boolean isDirty() {
-        return IntStream.range(0, types.length).anyMatch(this::isDirty);
+    /** Hibernate's refresh cascades to any entity, and discards unsaved changes. */
+    boolean survivesReload() {
+        return !cascadesToHiddenTarget && !mayHaveCallersState() && properties().noneMatch(this::isDirty);
     }
 
     private boolean isDirty(int property) {
@@ -112,19 +105,15 @@ final class CachedEntity {
         if (types[property].isCollectionType()) {
             return now != before || (now instanceof PersistentCollection<?> collection && collection.isDirty());
         }
-        return !EntityRows.isSynthetic(persister.getPropertyNames()[property])
-                && EntityRows.isComparable(types[property], before, session)
+        return EntityRows.isComparable(types[property], before, session.getFactory())
                 && !types[property].isEqual(now, before, session.getFactory());
     }
 
-    /** Whether the caller's unsaved change meets another. A time also differs if the database has only rounded it. */
+    /** Whether the caller's unsaved change meets another. */
     boolean conflicts() {
         return (deleted || hasNewVersion())
-                ? isDirty()
-                : newValues.keySet().stream()
-                        .anyMatch(i -> isDirty(i)
-                                && differs(i, values[i], newValues.get(i))
-                                && !(loaded[i] instanceof Temporal || loaded[i] instanceof Date));
+                ? properties().anyMatch(this::isDirty)
+                : newValues.keySet().stream().anyMatch(i -> isDirty(i) && differs(i, values[i], newValues.get(i)));
     }
 
     /** Hibernate's refresh also runs {@code @PostLoad}, but replaces every collection and mutable value. */
@@ -174,7 +163,7 @@ final class CachedEntity {
         @Nullable Object[] before = loaded.clone();
         LostChanges.watch(holder, toString(), () -> {
             @Nullable Object[] now = persister.getValues(entity);
-            return IntStream.range(0, types.length).anyMatch(i -> differs(i, now[i], before[i]));
+            return properties().anyMatch(i -> differs(i, now[i], before[i]));
         });
     }
 
@@ -182,13 +171,11 @@ final class CachedEntity {
     @SuppressWarnings("ReferenceEquality")
     void watchReplacedValues(ResourceHolderSupport holder) {
         @Nullable Object[] now = persister.getValues(entity);
-        for (int i = 0; i < types.length; i++) {
-            int property = i;
+        for (int i : properties().toArray()) {
             Object old = values[i];
             if (old != null && now[i] != old && (types[i].isCollectionType() || types[i].isMutable())) {
                 Object copy = types[i].deepCopy(old, session.getFactory());
-                LostChanges.watch(
-                        holder, this + "." + persister.getPropertyNames()[i], () -> differs(property, old, copy));
+                LostChanges.watch(holder, this + "." + persister.getPropertyNames()[i], () -> differs(i, old, copy));
             }
         }
     }

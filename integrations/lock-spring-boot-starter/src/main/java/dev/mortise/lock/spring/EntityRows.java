@@ -1,26 +1,34 @@
 package dev.mortise.lock.spring;
 
+import static org.hibernate.engine.spi.CascadingActions.REFRESH;
+
 import jakarta.persistence.EntityManager;
 import jakarta.persistence.FlushModeType;
 import java.math.BigDecimal;
 import java.math.RoundingMode;
 import java.sql.Blob;
 import java.sql.Clob;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.temporal.ChronoField;
+import java.time.temporal.Temporal;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
 import java.util.Comparator;
-import java.util.HashMap;
+import java.util.Date;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import org.hibernate.LockMode;
 import org.hibernate.bytecode.enhance.spi.LazyPropertyInitializer;
 import org.hibernate.collection.spi.PersistentCollection;
+import org.hibernate.engine.spi.EntityKey;
 import org.hibernate.engine.spi.SessionFactoryImplementor;
 import org.hibernate.engine.spi.SessionImplementor;
-import org.hibernate.persister.collection.CollectionPersister;
 import org.hibernate.persister.entity.EntityPersister;
 import org.hibernate.type.BasicType;
 import org.hibernate.type.CollectionType;
@@ -35,52 +43,49 @@ final class EntityRows {
     private final SessionImplementor session;
     private final SessionFactoryImplementor factory;
     private final EntityPersister persister;
-    private final List<CachedEntity> entities;
+    private final Type[] types;
 
-    private EntityRows(SessionImplementor session, List<CachedEntity> entities) {
+    EntityRows(SessionImplementor session, EntityPersister persister) {
         this.session = session;
-        this.entities = entities;
+        this.persister = persister;
         factory = session.getFactory();
-        persister = entities.get(0).persister();
+        types = persister.getPropertyTypes();
     }
 
-    static void read(LockedMethod method, SessionImplementor session, List<CachedEntity> entities) {
-        EntityRows rows = new EntityRows(session, entities);
-        Type[] types = rows.persister.getPropertyTypes();
+    void compare(LockedMethod method, List<CachedEntity> entities) {
         List<Integer> columns = new ArrayList<>();
-        for (int i = 0; i < types.length; i++) {
-            int property = i;
-            String name = rows.persister.getPropertyNames()[i];
-            if (isSynthetic(name)) {
-                continue;
-            }
-            if (types[i] instanceof CollectionType type) {
-                rows.compareCollections(i, type);
-            } else if (entities.stream()
-                    .allMatch(entity -> isComparable(types[property], entity.loaded(property), session))) {
+        for (int i : entities.get(0).properties().toArray()) {
+            List<CachedEntity> owners = entities.stream()
+                    .filter(entity -> isFetched(types[i], entity.loaded[i]))
+                    .toList();
+            if (entities.stream().allMatch(entity -> isComparable(types[i], entity.loaded[i], factory))) {
                 columns.add(i);
-            } else if (entities.stream().anyMatch(entity -> !isUnfetched(entity.loaded(property)))) {
+            } else if (types[i] instanceof CollectionType type
+                    && !owners.isEmpty()
+                    && isSelectable(type.getElementType(factory))) {
+                compareCollections(i, type, owners);
+            } else if (!owners.isEmpty()) {
                 StaleReads.warn(
-                        method, entities.get(0) + "." + name + " cannot be compared; a converted class needs equals");
+                        method,
+                        owners.get(0) + "." + persister.getPropertyNames()[i]
+                                + " cannot be compared; a converted class needs equals");
             }
         }
-        rows.compareColumns(columns);
+        compareColumns(columns, entities);
     }
 
-    /** Whether Hibernate has added this property itself. */
-    static boolean isSynthetic(String name) {
-        return name.startsWith("_") && (name.endsWith("Backref") || name.equals("_identifierMapper"));
-    }
-
-    private static boolean isUnfetched(@Nullable Object value) {
-        return LazyPropertyInitializer.UNFETCHED_PROPERTY.equals(value);
+    /** A new collection has no key until it is flushed. */
+    private static boolean isFetched(Type type, @Nullable Object value) {
+        return type.isCollectionType()
+                ? value instanceof PersistentCollection<?> lazy && lazy.wasInitialized() && lazy.getKey() != null
+                : !LazyPropertyInitializer.UNFETCHED_PROPERTY.equals(value);
     }
 
     /** A converted value whose class lacks {@code equals} differs even from its copy. */
-    static boolean isComparable(Type type, @Nullable Object value, SessionImplementor session) {
-        return !isUnfetched(value)
+    static boolean isComparable(Type type, @Nullable Object value, SessionFactoryImplementor factory) {
+        return isFetched(type, value)
                 && isSelectable(type)
-                && type.isEqual(value, type.deepCopy(value, session.getFactory()), session.getFactory());
+                && type.isEqual(value, type.deepCopy(value, factory), factory);
     }
 
     private static boolean isSelectable(Type type) {
@@ -93,8 +98,7 @@ final class EntityRows {
                         && !Clob.class.isAssignableFrom(type.getReturnedClass());
     }
 
-    private void compareColumns(List<Integer> columns) {
-        Type[] types = persister.getPropertyTypes();
+    private void compareColumns(List<Integer> columns, List<CachedEntity> entities) {
         StringBuilder select = new StringBuilder();
         StringBuilder joins = new StringBuilder();
         for (int i : columns) {
@@ -103,90 +107,130 @@ final class EntityRows {
             select.append(types[i].isEntityType() ? ", id(a" + i + ")" : ", " + path);
             joins.append(types[i].isEntityType() ? " left join " + path + " a" + i : "");
         }
-        Map<Value, List<Object[]>> rows = query(select.toString(), joins.toString(), entities);
+        Map<EntityKey, List<Object[]>> rows = query(select.toString(), joins.toString(), entities);
         for (CachedEntity entity : entities) {
-            List<Object[]> row = rows.get(key(entity.id()));
+            List<Object[]> row = rows.get(entity.entry.getEntityKey());
+            List<Integer> unwritten =
+                    columns.stream().filter(i -> !entity.wrote(i)).toList();
             if (row == null) {
                 // A filter or a restriction can hide a row. It counts as deleted if it has also changed.
-                Object[] hidden = persister.getDatabaseSnapshot(entity.id(), session);
-                if (hidden == null
-                        || columns.stream()
+                Object[] hidden = persister.getDatabaseSnapshot(entity.entry.getId(), session);
+                entity.deleted = hidden == null
+                        || unwritten.stream()
                                 .filter(i -> types[i] instanceof BasicType<?>
                                         && persister.getPropertyUpdateability()[i])
-                                .anyMatch(i -> !isSame(types[i], entity.loaded(i), hidden[i]))) {
-                    entity.foundDeleted();
-                }
+                                .anyMatch(i -> !isSame(types[i], entity.loaded[i], hidden[i]));
                 continue;
             }
-            for (int column = 0; column < columns.size(); column++) {
-                int i = columns.get(column);
-                Object value = row.get(0)[column + 1];
-                Object loaded = entity.loaded(i);
-                if (types[i] instanceof EntityType to && value != null) {
-                    // A reference would be a proxy, where the application expects a loaded entity.
-                    EntityPersister target =
-                            factory.getMappingMetamodel().getEntityDescriptor(to.getAssociatedEntityName());
-                    Object id = loaded == null ? null : session.getContextEntityIdentifier(loaded);
-                    if (id == null || !target.getIdentifierType().isEqual(id, value, factory)) {
-                        EntityManager manager = session;
-                        entity.found(i, manager.find(target.getMappedClass(), value));
-                    }
-                } else if (!isSame(types[i], loaded, value)) {
-                    entity.found(i, value);
+            for (int i : unwritten) {
+                Object value = row.get(0)[columns.indexOf(i) + 1];
+                if (types[i] instanceof EntityType to) {
+                    compareReference(entity, i, to, value);
+                } else if (!isSame(types[i], entity.loaded[i], value)) {
+                    entity.newValues.put(i, value);
                 }
             }
         }
     }
 
-    /** The column may have rounded a number that this session wrote. */
+    private void compareReference(CachedEntity entity, int property, EntityType to, @Nullable Object id) {
+        EntityPersister target = to.getAssociatedEntityPersister(factory);
+        Object loaded = entity.loaded[property];
+        Object old = loaded == null ? null : factory.getPersistenceUnitUtil().getIdentifier(loaded);
+        if (id == null && old != null) {
+            // The join also misses a target that is only hidden, so the row's own key decides, if it has one.
+            Object[] row = persister.getDatabaseSnapshot(entity.entry.getId(), session);
+            if (row != null && row[property] != null) {
+                id = to.isReferenceToPrimaryKey() ? row[property] : old;
+                entity.cascadesToHiddenTarget |= persister.getPropertyCascadeStyles()[property].doCascade(REFRESH);
+            } else if (to.isOneToOne() && session.getLoadQueryInfluencers().hasEnabledFilters()) {
+                id = target.getDatabaseSnapshot(old, session) == null ? null : old;
+            }
+        }
+        if (old == null || id == null ? old != id : !target.getIdentifierType().isEqual(old, id, factory)) {
+            // A reference is a proxy, and the application may expect a loaded entity.
+            EntityManager manager = session;
+            Object now = id == null ? null : manager.find(target.getMappedClass(), id);
+            now = now == null && id != null ? manager.getReference(target.getMappedClass(), id) : now;
+            if (!to.isOneToOne() || !isOwn(to, now == null ? loaded : now)) {
+                entity.newValues.put(property, now);
+            }
+        }
+    }
+
+    /** Whether this transaction has saved or removed the entity. */
+    private boolean isOwn(EntityType type, @Nullable Object entity) {
+        Object id = factory.getPersistenceUnitUtil().getIdentifier(entity);
+        var context = session.getPersistenceContext();
+        var holder = context.getEntityHolder(session.generateEntityKey(id, type.getAssociatedEntityPersister(factory)));
+        var entry = holder == null ? null : context.getEntry(holder.getEntity());
+        return holder == null || (entry != null && entry.getLockMode() == LockMode.WRITE);
+    }
+
+    /** The column may have rounded a number or a time that this session wrote. */
     private boolean isSame(Type type, @Nullable Object loaded, @Nullable Object stored) {
         return type.isEqual(loaded, stored, factory)
-                || (loaded instanceof BigDecimal exact
-                        && stored instanceof BigDecimal rounded
-                        && exact.setScale(rounded.scale(), RoundingMode.HALF_UP).compareTo(rounded) == 0);
+                || (type instanceof CompositeType parts
+                        ? IntStream.range(0, parts.getSubtypes().length)
+                                .allMatch(i -> isSame(
+                                        parts.getSubtypes()[i],
+                                        parts.getPropertyValues(loaded)[i],
+                                        parts.getPropertyValues(stored)[i]))
+                        : isRounded(loaded, stored));
     }
 
-    private void compareCollections(int property, CollectionType type) {
-        List<CachedEntity> owners = entities.stream()
-                .filter(entity ->
-                        entity.loaded(property) instanceof PersistentCollection<?> loaded && loaded.wasInitialized())
-                .toList();
-        CollectionPersister role = factory.getMappingMetamodel().getCollectionDescriptor(type.getRole());
+    private static boolean isRounded(@Nullable Object loaded, @Nullable Object stored) {
+        if (loaded instanceof Date exact && stored instanceof Date rounded) {
+            return isRounded(Instant.ofEpochMilli(exact.getTime()), Instant.ofEpochMilli(rounded.getTime()));
+        } else if (loaded instanceof Temporal exact
+                && stored instanceof Temporal rounded
+                && rounded.isSupported(ChronoField.NANO_OF_SECOND)) {
+            Duration error = Duration.between(exact, rounded).abs();
+            return IntStream.of(1000, 1_000_000, 1_000_000_000)
+                    .anyMatch(unit -> rounded.get(ChronoField.NANO_OF_SECOND) % unit == 0
+                            && error.minusNanos(unit).isNegative());
+        }
+        return loaded instanceof BigDecimal exact
+                && stored instanceof BigDecimal rounded
+                && exact.setScale(rounded.scale(), RoundingMode.HALF_UP).compareTo(rounded) == 0;
+    }
+
+    private void compareCollections(int property, CollectionType type, List<CachedEntity> owners) {
+        var role = factory.getMappingMetamodel().getCollectionDescriptor(type.getRole());
         Type element = type.getElementType(factory);
-        if (owners.isEmpty() || !isSelectable(element)) {
-            return;
-        }
         boolean isMap = Map.class.isAssignableFrom(type.getReturnedClass());
-        Map<Value, List<Object[]>> rows = query(
-                isMap ? ", c, key(c)" : role.hasIndex() ? ", c, index(c)" : ", c",
-                " join e." + persister.getPropertyNames()[property] + " c",
-                owners);
+        boolean isList = !isMap && role.hasIndex();
+        // A transaction can add or remove a child without touching its parent's collection.
+        boolean children = role.isInverse() && role.isOneToMany();
+        Predicate<Object> counts = each -> each != null && !(children && isOwn((EntityType) element, each));
+        Comparator<Object> hash = Comparator.comparing(each -> isList ? 0 : element.getHashCode(each, factory));
+        String join = " join e." + persister.getPropertyNames()[property] + " c";
+        var rows = query(isMap ? ", c, key(c)" : isList ? ", c, index(c)" : ", c", join, owners);
         for (CachedEntity owner : owners) {
-            PersistentCollection<?> collection =
-                    (PersistentCollection<?>) Objects.requireNonNull(owner.loaded(property));
-            List<Object[]> now = new ArrayList<>(rows.getOrDefault(key(owner.id()), List.of()));
-            Object snapshot = collection.getStoredSnapshot();
-            Object stored = snapshot != null ? snapshot : collection;
-            boolean same;
-            if (isMap && stored instanceof Map<?, ?> map) {
-                same = map.size() == now.size()
-                        && now.stream().allMatch(row -> element.isEqual(map.get(row[2]), row[1], factory));
-            } else {
-                List<Value> before = elements(stored).stream()
-                        .filter(Objects::nonNull)
-                        .map(each -> new Value(element, each))
-                        .toList();
-                if (role.hasIndex()) {
-                    now.sort(Comparator.comparing(row -> ((Number) row[2]).longValue()));
-                }
-                List<Value> after =
-                        now.stream().map(row -> new Value(element, row[1])).toList();
-                same = role.hasIndex() ? before.equals(after) : counts(before).equals(counts(after));
+            var collection = (PersistentCollection<?>) Objects.requireNonNull(owner.loaded[property]);
+            Object stored = Objects.requireNonNullElse(collection.getStoredSnapshot(), collection);
+            var before = new ArrayList<Object>(
+                    elements(stored).stream().filter(counts).sorted(hash).toList());
+            List<Object[]> now = new ArrayList<>(rows.getOrDefault(owner.entry.getEntityKey(), List.of()));
+            now.removeIf(row -> !counts.test(row[1]));
+            now.sort(Comparator.comparing(
+                    row -> isList ? ((Number) row[2]).intValue() : element.getHashCode(row[1], factory)));
+            boolean same = before.size() == now.size();
+            for (Object[] row : now) {
+                same = same
+                        && (isMap && stored instanceof Map<?, ?> map
+                                ? isSame(element, map.get(row[2]), row[1])
+                                : remove(element, isList ? before.subList(0, 1) : before, row[1]));
             }
-            if (!same) {
-                owner.foundChangedCollection();
-            }
+            owner.changedCollection |= !same;
         }
+    }
+
+    private boolean remove(Type type, List<Object> loaded, Object stored) {
+        var index = IntStream.range(0, loaded.size())
+                .filter(i -> isSame(type, loaded.get(i), stored))
+                .findFirst();
+        return index.isPresent() && loaded.remove(index.getAsInt()) != null;
     }
 
     private static Collection<?> elements(Object snapshot) {
@@ -195,47 +239,13 @@ final class EntityRows {
                 : snapshot instanceof Collection<?> list ? list : Arrays.asList(ObjectUtils.toObjectArray(snapshot));
     }
 
-    private static Map<Value, Long> counts(List<Value> values) {
-        return values.stream().collect(Collectors.groupingBy(Function.identity(), Collectors.counting()));
-    }
-
-    /** Returns the rows by their first column, the entity's id. */
-    private Map<Value, List<Object[]>> query(String select, String joins, List<CachedEntity> of) {
-        String hql =
-                "select id(e)" + select + ", 0 from " + persister.getEntityName() + " e" + joins + " where id(e) in ?1";
-        Map<Value, List<Object[]>> rows = new HashMap<>();
+    private Map<EntityKey, List<Object[]>> query(String select, String joins, List<CachedEntity> of) {
+        String hql = "select id(e)" + select + ", 0 from " + persister.getEntityName() + " e" + joins;
         EntityManager manager = session;
-        manager.createQuery(hql, Object[].class)
+        List<Object[]> rows = manager.createQuery(hql + " where id(e) in ?1", Object[].class)
                 .setFlushMode(FlushModeType.COMMIT)
-                .setParameter(1, of.stream().map(CachedEntity::id).toList())
-                .getResultList()
-                .forEach(row -> rows.computeIfAbsent(key(row[0]), unused -> new ArrayList<>())
-                        .add(row));
-        return rows;
-    }
-
-    private Value key(Object id) {
-        return new Value(persister.getIdentifierType(), id);
-    }
-
-    /** Has Hibernate's equality, because an entity or an embeddable need not have its own. */
-    private final class Value {
-        private final Type type;
-        private final Object value;
-
-        Value(Type type, Object value) {
-            this.type = type;
-            this.value = value;
-        }
-
-        @Override
-        public boolean equals(@Nullable Object other) {
-            return other instanceof Value that && type.isEqual(value, that.value, factory);
-        }
-
-        @Override
-        public int hashCode() {
-            return type.getHashCode(value, factory);
-        }
+                .setParameter(1, of.stream().map(each -> each.entry.getId()).toList())
+                .getResultList();
+        return rows.stream().collect(Collectors.groupingBy(row -> session.generateEntityKey(row[0], persister)));
     }
 }

@@ -248,9 +248,10 @@ final class LockedMethod {
     }
 
     /** Logs the risk, unless it was logged for this method before. */
-    void warnOnce(String risk) {
+    void warnOnce(String risk, String... examples) {
         if (warnings.add(risk)) {
-            System.getLogger("dev.mortise.lock.spring").log(Level.WARNING, this + " " + risk);
+            String first = examples.length == 0 ? "" : " (" + String.join(", ", examples) + ")";
+            System.getLogger("dev.mortise.lock.spring").log(Level.WARNING, this + " " + risk + first);
         }
     }
 

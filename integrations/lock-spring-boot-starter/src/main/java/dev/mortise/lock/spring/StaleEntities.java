@@ -1,13 +1,19 @@
 package dev.mortise.lock.spring;
 
-import jakarta.persistence.EntityManager;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.sql.Statement;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.WeakHashMap;
 import java.util.stream.Collectors;
 import org.hibernate.engine.spi.EntityEntry;
 import org.hibernate.engine.spi.SessionImplementor;
+import org.hibernate.engine.spi.SharedSessionContractImplementor;
 import org.hibernate.engine.spi.Status;
+import org.hibernate.exception.SQLGrammarException;
 import org.springframework.dao.OptimisticLockingFailureException;
 import org.springframework.orm.jpa.EntityManagerHolder;
 
@@ -30,17 +36,18 @@ final class StaleEntities {
     /** A refresh can defeat a check by {@code @Version}, so it stays within the limit that applications rely on. */
     private static final int MOST_WITH_VERSIONS = 50;
 
+    private static final Map<Object, Boolean> HAS_TABLE = Collections.synchronizedMap(new WeakHashMap<>());
+
     private StaleEntities() {}
 
-    /** Returns false if the provider is not Hibernate. */
-    static boolean refresh(LockedMethod method, EntityManagerHolder holder, Mode mode, boolean joins) {
-        EntityManager manager = holder.getEntityManager();
-        if (!(manager.getDelegate() instanceof SessionImplementor session)) {
-            return false;
+    static void refresh(LockedMethod method, EntityManagerHolder holder, Mode mode, boolean joins) {
+        if (!(holder.getEntityManager().getDelegate() instanceof SessionImplementor session)) {
+            StaleReads.warn(method, "the JPA provider is not Hibernate");
+            return;
         }
         if (session.getPersistenceContext().getNumberOfManagedEntities() > MOST_ENTITIES) {
             StaleReads.warn(method, "there are more than " + MOST_ENTITIES);
-            return true;
+            return;
         }
         List<CachedEntity> all = new ArrayList<>();
         boolean unsaved = false;
@@ -54,56 +61,87 @@ final class StaleEntities {
                 unsaved = true;
             }
         }
-        all.stream()
-                .collect(Collectors.groupingBy(CachedEntity::persister))
-                .values()
-                .forEach(ofOneType -> EntityRows.read(method, session, ofOneType));
+        if (!all.isEmpty() && !session.doReturningWork(connection -> send(connection, "MySQL", "SELECT 1"))) {
+            StaleReads.warn(method, "the connection takes no query, as while it streams a result");
+            return;
+        }
+        all.stream().collect(Collectors.groupingBy(each -> each.persister)).forEach((type, entities) -> {
+            if (hasTable(session, entities.get(0))) {
+                new EntityRows(session, type).compare(method, entities);
+            } else {
+                StaleReads.warn(method, type.getEntityName() + " cannot be read from a table");
+            }
+        });
         List<CachedEntity> changed =
                 all.stream().filter(CachedEntity::hasChanged).toList();
         if (changed.isEmpty()) {
-            return true;
+            return;
         }
         for (CachedEntity entity : changed) {
-            if (mode == Mode.FAIL || entity.conflicts()) {
-                throw new OptimisticLockingFailureException(method + ": " + entity + entity.changedProperties()
+            boolean certain = !entity.mayHaveCallersState() || entity.hasNewVersion() || entity.changedCollection;
+            if (certain && (mode == Mode.FAIL || entity.conflicts())) {
+                throw new OptimisticLockingFailureException(method + ": " + entity.describeChange()
                         + " was read before the lock, and another holder or a bulk statement has changed it since; repeat the"
                         + " request, or read the entity inside the method");
             }
         }
-        // Hibernate's refresh cascades, and discards unsaved changes.
-        boolean mayReload = !joins && !unsaved && all.stream().noneMatch(CachedEntity::isDirty);
+        boolean mayReload = !joins && !unsaved && all.stream().allMatch(CachedEntity::survivesReload);
         List<CachedEntity> reloads = new ArrayList<>();
         for (CachedEntity entity : changed) {
-            if (entity.isDeleted()) {
+            if (entity.mayHaveCallersState()) {
+                StaleReads.warn(method, "the read-only " + entity + " differs from its row, perhaps by your change");
+                continue;
+            } else if (entity.deleted) {
                 entity.detach(holder);
             } else if (entity.hasNewVersion() && !(mayReload && all.size() <= MOST_WITH_VERSIONS)) {
-                method.warnOnce(
-                        "can read stale entities with @Version, whose update then fails. Set"
-                                + " spring.jpa.open-in-view=false, and call the method outside a transaction or before the first read");
+                StaleReads.warn(method, "a @Version has changed, so the update will fail");
+                continue;
+            } else if (mayReload && entity.prefersReload()) {
+                reloads.add(entity);
             } else {
-                if (entity.hasNewVersion() && mode == Mode.UNSET) {
-                    method.warnOnce(
-                            "has refreshed an entity with @Version, so the version no longer guards what the caller"
-                                    + " checked before the lock. Move that check into the method and set"
-                                    + " mortise.stale-entities=refresh, or set it to fail");
+                entity.update();
+                if (entity.changedCollection) {
+                    StaleReads.warn(
+                            method, "a collection has changed, and reading it could discard the caller's state");
                 }
-                if (mayReload && entity.prefersReload()) {
-                    reloads.add(entity);
-                } else {
-                    entity.update();
-                    if (entity.hasChangedCollection()) {
-                        StaleReads.warn(
-                                method,
-                                joins
-                                        ? "a collection has changed during the caller's transaction"
-                                        : "a collection has changed, and some entities have unsaved changes");
-                    }
-                }
+            }
+            if (mode == Mode.UNSET && (mayReload || entity.deleted || !entity.newValues.isEmpty())) {
+                method.warnOnce(
+                        "has refreshed entities that were read before its lock. That replaces a filtered collection"
+                                + " with the whole one, and a new @Version no longer guards earlier checks. Set"
+                                + " mortise.stale-entities=fail to refuse such a call, or refresh to accept it",
+                        entity.describeChange());
             }
         }
         reloads.forEach(CachedEntity::dropDetachedElements);
         reloads.forEach(CachedEntity::reload);
         all.forEach(entity -> entity.watchReplacedValues(holder));
-        return true;
+    }
+
+    /** A failed query would make the caller's transaction roll back, so another session tries each type first. */
+    private static boolean hasTable(SessionImplementor session, CachedEntity sample) {
+        if (!HAS_TABLE.containsKey(sample.persister)) {
+            session.doWork(connection -> {
+                send(connection, "PostgreSQL", "SAVEPOINT mortise_entity");
+                try (var other = session.getFactory().openStatelessSession(connection)) {
+                    sample.persister.getDatabaseSnapshot(
+                            sample.entry.getId(), (SharedSessionContractImplementor) other);
+                    HAS_TABLE.put(sample.persister, true);
+                } catch (SQLGrammarException e) {
+                    send(connection, "PostgreSQL", "ROLLBACK TO SAVEPOINT mortise_entity");
+                    HAS_TABLE.put(sample.persister, false);
+                }
+            });
+        }
+        return HAS_TABLE.getOrDefault(sample.persister, false);
+    }
+
+    /** Sends the statement only to that database. Returns false if a query fails. */
+    private static boolean send(Connection connection, String database, String sql) {
+        try (Statement statement = connection.createStatement()) {
+            return !connection.getMetaData().getDatabaseProductName().equals(database) || statement.execute(sql);
+        } catch (SQLException e) {
+            return false;
+        }
     }
 }

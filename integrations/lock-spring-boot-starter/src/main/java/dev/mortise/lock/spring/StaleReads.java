@@ -43,7 +43,9 @@ final class StaleReads {
                 // Spring reflects on this bean, so no signature may name an optional class.
                 warnOfSnapshot(method, holder::getConnection);
             } else if (HAS_JPA && mode != StaleEntities.Mode.OFF && resource instanceof EntityManagerHolder holder) {
-                if (!HAS_HIBERNATE || !StaleEntities.refresh(method, holder, mode, joins)) {
+                if (HAS_HIBERNATE) {
+                    StaleEntities.refresh(method, holder, mode, joins);
+                } else {
                     warn(method, "the JPA provider is not Hibernate");
                 }
             } else if (resource.getClass().getName().equals("org.mybatis.spring.SqlSessionHolder")) {
@@ -55,8 +57,8 @@ final class StaleReads {
     static void warn(LockedMethod method, String obstacle) {
         method.warnOnce(
                 "can get stale entities that were read before its lock, and lose updates. They are not read again,"
-                        + " because " + obstacle + ". Set spring.jpa.open-in-view=false, and call the method outside a"
-                        + " transaction or before the first read");
+                        + " because " + obstacle + ". Read them inside the method, and set mortise.stale-entities=fail,"
+                        + " which refuses a call if a compared entity has changed");
     }
 
     /** The fence detects a stale snapshot, except H2's for each table. SERIALIZABLE protects itself. */

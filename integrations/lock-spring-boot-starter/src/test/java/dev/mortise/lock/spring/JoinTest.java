@@ -12,6 +12,8 @@ import dev.mortise.lock.jdbc.ManagedServer;
 import dev.mortise.lock.jdbc.MariaDbServer;
 import dev.mortise.lock.jdbc.PostgresServer;
 import dev.mortise.lock.spring.Calls.Lock;
+import dev.mortise.lock.spring.jpa.Account;
+import dev.mortise.lock.spring.jpa.Basket.Item;
 import java.sql.Connection;
 import java.time.Duration;
 import java.util.Collections;
@@ -21,8 +23,10 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.stream.Stream;
 import org.apache.ibatis.annotations.Select;
 import org.apache.ibatis.annotations.Update;
+import org.hibernate.jpa.HibernateHints;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.AfterParameterizedClassInvocation;
@@ -33,12 +37,16 @@ import org.junit.jupiter.params.provider.ValueSource;
 import org.mybatis.spring.SqlSessionFactoryBean;
 import org.mybatis.spring.SqlSessionTemplate;
 import org.springframework.dao.CannotAcquireLockException;
+import org.springframework.dao.OptimisticLockingFailureException;
+import org.springframework.transaction.IllegalTransactionStateException;
+import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.support.TransactionTemplate;
 
 /** Locked methods in their caller's transaction, with MyBatis, on the databases' default settings. */
 @RealTime
 @ParameterizedClass
 @ValueSource(strings = {"mysql", "postgresql"})
-class JoinTest extends Applications {
+class JoinTest extends JpaApplications {
     interface Sales {
         @Select("SELECT sold FROM sales WHERE id = #{id}")
         long sold(String id);
@@ -53,7 +61,6 @@ class JoinTest extends Applications {
     @Parameter
     private String database;
 
-    private Calls calls;
     private Sales sales;
 
     @BeforeParameterizedClassInvocation
@@ -77,10 +84,12 @@ class JoinTest extends Applications {
     @BeforeEach
     void open() throws Exception {
         server.sql(
-                "DROP TABLE IF EXISTS sales, mortise_fence",
+                "DROP TABLE IF EXISTS sales, account, mortise_fence",
+                "CREATE TABLE account (name varchar(9) PRIMARY KEY, balance bigint)",
+                "INSERT INTO account VALUES ('a', 1), ('b', 2), ('c', 3)",
                 "CREATE TABLE sales (id varchar(9) PRIMARY KEY, sold bigint)",
                 "INSERT INTO sales VALUES ('a', 0), ('b', 0)");
-        calls = start(Calls.class, "spring.datasource.url=" + url);
+        startJpa("mortise.stale-entities=fail", "spring.datasource.url=" + url);
         SqlSessionFactoryBean factory = new SqlSessionFactoryBean();
         factory.setDataSource(jdbc.getDataSource());
         SqlSessionTemplate sessions = new SqlSessionTemplate(factory.getObject());
@@ -134,6 +143,67 @@ class JoinTest extends Applications {
                 .isInstanceOf(CannotAcquireLockException.class)
                 .hasMessageContaining("READ COMMITTED");
         assertThat(sales.sold("a")).isOne();
+    }
+
+    @Test
+    void anEntityWithoutATableIsSkippedAndTheOthersAreCompared() {
+        Runnable read = () -> {
+            entities.createNativeQuery("SELECT 1 AS id, 5 AS price", Item.class).getSingleResult();
+            entities.find(Account.class, "a").add(1);
+            entities.flush();
+        };
+        for (int i = 0; i < 2; i++) {
+            transaction.executeWithoutResult(status -> {
+                read.run();
+                sell(FENCED, "a");
+            });
+        }
+        assertThat(number("SELECT sold + balance FROM sales JOIN account ON id = name WHERE id = 'a'"))
+                .isEqualTo(5);
+        assertThat(log.containing("stale entities")).singleElement().asString().contains("Item");
+
+        transaction.setIsolationLevel(Connection.TRANSACTION_READ_COMMITTED);
+        assertThatThrownBy(() -> transaction.executeWithoutResult(status -> {
+                    read.run();
+                    entities.find(Account.class, "b");
+                    elsewhere("UPDATE account SET balance = 0 WHERE name = 'b'");
+                    sell(FENCED, "a");
+                }))
+                .isInstanceOf(OptimisticLockingFailureException.class);
+    }
+
+    @Test
+    void aStreamedResultDoesNotFailTheCall() {
+        boolean streamsOnly = database.equals("mysql");
+        long sum = transaction.execute(status -> {
+            try (Stream<Account> accounts = entities.createQuery("from Account", Account.class)
+                    .setHint(HibernateHints.HINT_FETCH_SIZE, streamsOnly ? Integer.MIN_VALUE : 1)
+                    .getResultStream()) {
+                return accounts.mapToLong(account -> PLAIN.call(calls, "a", account::balance))
+                        .sum();
+            }
+        });
+        assertThat(sum).isEqualTo(6);
+        assertThat(log.containing("stale entities")).hasSize(streamsOnly ? 1 : 0);
+    }
+
+    @Test
+    void aFencedCallThatWouldWaitForItsOwnThreadIsRefused() {
+        TransactionTemplate separate = new TransactionTemplate(transaction.getTransactionManager());
+        separate.setPropagationBehavior(TransactionDefinition.PROPAGATION_REQUIRES_NEW);
+        Runnable refused = () -> assertThatThrownBy(() -> separate.execute(status -> sell(FENCED, "a")))
+                .isInstanceOf(IllegalTransactionStateException.class)
+                .hasMessageContaining("own thread");
+        transaction.executeWithoutResult(outer -> {
+            PLAIN.call(calls, "a", () -> separate.execute(status -> sell(FENCED, "a")));
+            FENCED.call(calls, "a", Executors.callable(refused));
+            refused.run();
+            separate.execute(status -> sell(FENCED, "b"));
+            sell(FENCED, "a");
+            Transactions.afterCommit(() -> separate.execute(status -> sell(FENCED, "a")));
+        });
+        assertThat(sales.sold("a")).isEqualTo(3);
+        assertThat(sales.sold("b")).isOne();
     }
 
     @Test

@@ -11,13 +11,10 @@ import dev.mortise.lock.spring.jpa.Basket.Coupon;
 import dev.mortise.lock.spring.jpa.Basket.Item;
 import dev.mortise.lock.spring.jpa.Basket.Stock;
 import dev.mortise.lock.spring.jpa.Basket.Wallet;
-import jakarta.persistence.EntityManager;
-import jakarta.persistence.EntityManagerFactory;
 import java.math.BigDecimal;
 import java.time.Instant;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CompletableFuture;
 import org.hibernate.Hibernate;
 import org.hibernate.SessionFactory;
 import org.hibernate.stat.Statistics;
@@ -25,22 +22,11 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.dao.ConcurrencyFailureException;
-import org.springframework.mock.web.MockHttpServletRequest;
-import org.springframework.orm.jpa.SharedEntityManagerCreator;
-import org.springframework.orm.jpa.support.OpenEntityManagerInViewInterceptor;
-import org.springframework.web.context.request.ServletWebRequest;
-import org.springframework.web.context.request.WebRequest;
 
 /** Requests that have read entities before they take the lock, with Spring's interceptor for open-in-view. */
-class OpenInViewTest extends Applications {
-    private Calls calls;
-    private EntityManagerFactory factory;
-    private EntityManager entities;
-
+class OpenInViewTest extends JpaApplications {
     private void open(String... properties) {
-        calls = start(Calls.class, properties);
-        factory = context.getBean(EntityManagerFactory.class);
-        entities = SharedEntityManagerCreator.createSharedEntityManager(factory);
+        startJpa(properties);
         reset();
     }
 
@@ -64,22 +50,6 @@ class OpenInViewTest extends Applications {
             }
             entities.persist(basket);
         });
-    }
-
-    private void inRequest(Runnable controller) {
-        OpenEntityManagerInViewInterceptor view = new OpenEntityManagerInViewInterceptor();
-        view.setEntityManagerFactory(factory);
-        WebRequest request = new ServletWebRequest(new MockHttpServletRequest());
-        view.preHandle(request);
-        try {
-            controller.run();
-        } finally {
-            view.afterCompletion(request, null);
-        }
-    }
-
-    private void elsewhere(String sql) {
-        assertThat(CompletableFuture.supplyAsync(() -> jdbc.update(sql)).join()).isPositive();
     }
 
     private Basket basket() {
@@ -131,7 +101,8 @@ class OpenInViewTest extends Applications {
         statistics.clear();
         inRequest(() -> basket().items.forEach(item -> FENCED.call(calls, "a", () -> ++item.price)));
         assertThat(number("SELECT sum(price) FROM item")).isEqualTo(40);
-        assertThat(statistics.getPrepareStatementCount()).isEqualTo(42 + 40 * 3);
+        // The first call also tries the tables of both types.
+        assertThat(statistics.getPrepareStatementCount()).isEqualTo(42 + 40 * 3 + 2);
     }
 
     @Test
@@ -247,7 +218,10 @@ class OpenInViewTest extends Applications {
         reset();
         checkFundsAndWithdraw();
         assertThat(number("SELECT version FROM wallet")).isEqualTo(2);
-        assertThat(log.containing("@Version")).singleElement().asString().contains("mortise.stale-entities");
+        assertThat(log.containing("@Version"))
+                .singleElement()
+                .asString()
+                .contains("mortise.stale-entities=fail", "Wallet[");
     }
 
     @ParameterizedTest
