@@ -23,7 +23,8 @@
 --     mark   the loss id
 --     markAt when the loss id was created
 --   mortise:redlock:lock:NAME     "OWNER TOKEN"; expires with the lease
---   mortise:redlock:fence:NAME    replaces the name's group for a day; written by a regain, and while pastAt is set
+--   mortise:redlock:fence:NAME    replaces the name's group for a day; written by a regain, and while pastAt is set.
+--                                 pin() writes it for seconds
 --
 -- KEYS[1] is the hash, and ARGV[1] is the request id. Every result starts with the request id and the run id.
 --
@@ -61,6 +62,12 @@ end
 
 local function groupField(fenceKey)
   return 'group ' .. tonumber(string.sub(redis.sha1hex(fenceKey), 1, 3), 16) % 1024
+end
+
+-- Keeps a name's fence at the value that a refusal reports, or a busy name of its group would overtake every retry.
+-- The name must have no lock key, because counts() would take the pin for a ballot.
+local function pin(fenceKey, fence)
+  call('SET', fenceKey, text(fence), 'PX', '5000', 'NX')
 end
 
 -- Returns the fence of the names in a group that have no fence key. Values above past are from before a loss of state.

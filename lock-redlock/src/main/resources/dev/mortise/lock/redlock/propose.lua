@@ -59,10 +59,17 @@ if key then
     record(token)
     return {ARGV[1], run, ARGV[5] == '1' and 'OK' or 'MINE', token, 0, '', gen}
   end
+  if ARGV[5] == '1' then
+    -- The name has had no token here since the earlier round, so its group does not matter.
+    fence = text(math.max(own or 0, token, m[3]))
+  end
 end
 
 local token = tonumber(ARGV[3])
 if token <= tonumber(fence) then
+  if not key then
+    pin(KEYS[3], tonumber(fence))
+  end
   return {ARGV[1], run, 'STALE', fence, 0, '', gen}
 end
 -- A token slightly above "high" is accepted whatever the clock says. Otherwise a server that has accepted a very large

@@ -9,6 +9,13 @@ local m = call('HMGET', KEYS[1], 'run', 'floor', 'gen', 'high', 'past', 'pastAt'
 if m[1] ~= run then
   return {ARGV[1], run, mark(), '', '0', '0'}
 end
+
+-- Whether the key is of the claim's owner, and not from a later round.
+local function replaces(claim, key)
+  local owner, token = string.match(claim, '^(%S+) (%d+)$')
+  return string.match(key, '^%S+') == owner and tonumber(string.match(key, '%d+$')) <= tonumber(token)
+end
+
 local ballot = tonumber(ARGV[2])
 local floor = tonumber(m[2])
 local near = ballot <= math.max(tonumber(m[4]) + 1048576, now + tonumber(ARGV[3])) and ballot < 9007199254740992
@@ -22,10 +29,13 @@ for i = 2, #KEYS, 2 do
   local shared = sharedFence(m[5] or m[4], m[6], m[7], call('HGET', KEYS[1], group))
   local fence = math.max(call('GET', KEYS[i + 1]) or shared, floor)
   local has = near and key == value and counts(key, KEYS[i + 1], floor)
-  if near and not has and ARGV[4] == '1' and ballot > fence
-      and (not key or string.match(key, '^%S+') == string.match(value, '^%S+')) then
-    call('SET', KEYS[i], value, 'PX', ARGV[i + 4])
-    has = true
+  if near and not has and ARGV[4] == '1' then
+    if ballot > fence and (not key or replaces(value, key)) then
+      call('SET', KEYS[i], value, 'PX', ARGV[i + 4])
+      has = true
+    elseif not key then
+      pin(KEYS[i + 1], fence)
+    end
   end
   if has and ballot > fence then
     call('SET', KEYS[i + 1], ARGV[2], 'EX', '86400')

@@ -60,7 +60,9 @@ class ModelTest {
         @SuppressWarnings("unchecked")
         public CompletableFuture<List<Object>> run(
                 Script script, boolean whole, List<String> keys, List<String> arguments) {
-            List<String> words = new ArrayList<>(List.of("EVAL", script.text(), String.valueOf(keys.size())));
+            // A pin lasts as long as the model's, so that none expires during the test.
+            String text = script.text().replace("'PX', '5000'", "'EX', '86400'");
+            List<String> words = new ArrayList<>(List.of("EVAL", text, String.valueOf(keys.size())));
             words.addAll(keys);
             words.addAll(arguments);
             return CompletableFuture.completedFuture((List<Object>) server.ask(words.toArray(String[]::new)));
@@ -87,7 +89,7 @@ class ModelTest {
         long base = System.currentTimeMillis() * 1000;
         String lastReal = "none";
         for (int i = 0; i < CALLS; i++) {
-            String name = random.nextInt(4) == 0 ? "ä %" : "x";
+            String name = random.nextInt(4) == 0 ? "ä %" : "x1316"; // Both are in one group.
             String owner = "owner" + random.nextInt(4);
             String call = "call" + i;
             long token = base + random.nextInt(2000);

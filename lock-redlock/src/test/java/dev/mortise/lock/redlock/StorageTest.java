@@ -101,6 +101,19 @@ class StorageTest {
     }
 
     @Test
+    void aRetryIsNotOvertakenAndLeavesNoKey() {
+        String fence = StoredLayout.fence(NEIGHBOURS.get(1));
+        assertThat(accepts(CURRENT, NEIGHBOURS.get(0), start + 9)).isTrue();
+        assertThat(accepts(CURRENT, NEIGHBOURS.get(1), start)).isFalse();
+        assertThat((Long) server.ask("PTTL", fence)).isBetween(1L, 5000L);
+        server.ask("PERSIST", fence);
+        assertThat(accepts(CURRENT, NEIGHBOURS.get(0), start + 99)).isTrue();
+        assertThat(accepts(CURRENT, NEIGHBOURS.get(1), start + 10)).isTrue();
+        assertThat(server.ask("EXISTS", fence)).isEqualTo(0L);
+        assertThat(accepts(CURRENT, NEIGHBOURS.get(1), start + 10)).isFalse();
+    }
+
+    @Test
     void olderClientWithASlowClockWinsItsSecondRoundBesideABusyClient() {
         assertThat(accepts(CURRENT, "a", start + 100)).isTrue();
         assertThat(accepts(OLDER, "a", start)).isFalse();

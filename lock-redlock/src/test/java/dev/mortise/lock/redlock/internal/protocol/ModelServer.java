@@ -20,8 +20,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * A model of a Redis server that runs the protocol's scripts. Each method mirrors the script of the same name, and must
- * change with it; {@code ModelTest} compares them. A {@code call} parameter is the request id. Each name has
- * its own group, and there are no clients of older layouts; {@code StorageTest} covers both.
+ * change with it; {@code ModelTest} compares them. A {@code call} parameter is the request id. All names are
+ * in one group, and there are no clients of older layouts; {@code StorageTest} covers both.
  */
 public final class ModelServer {
     /** How far a token may exceed the largest known one, regardless of the clock. */
@@ -56,7 +56,7 @@ public final class ModelServer {
         private long lostAt;
         private final Map<String, Key> locks = new HashMap<>(4);
         private final Map<String, Fence> fences = new HashMap<>(4);
-        private final Map<String, Long> groups = new HashMap<>(4);
+        private long group;
 
         Data copy() {
             Data copy = new Data();
@@ -76,14 +76,14 @@ public final class ModelServer {
             copy.lostAt = lostAt;
             copy.locks.putAll(locks);
             copy.fences.putAll(fences);
-            copy.groups.putAll(groups);
+            copy.group = group;
             return copy;
         }
     }
 
     /**
      * Creates an empty server. Its clock is in microseconds since 1970, and its fences expire {@code fenceMillis} after
-     * their last ballot.
+     * their last ballot or pin.
      */
     public ModelServer(String run, LongSupplier clockMicros, long fenceMillis, Mutant mutant) {
         this.processRun = run;
@@ -190,17 +190,23 @@ public final class ModelServer {
         return fence != null && millis() <= fence.until ? fence : null;
     }
 
-    private long sharedFence(String name) {
-        return mutant == Mutant.M28_GROUP_IGNORED ? 0 : Math.min(data.groups.getOrDefault(name, 0L), data.past);
+    private long sharedFence() {
+        return mutant == Mutant.M28_GROUP_IGNORED ? 0 : Math.min(data.group, data.past);
     }
 
     private long fence(String name) {
         Fence own = liveFence(name);
-        return Math.max(own != null ? own.token : sharedFence(name), data.floor);
+        return Math.max(own != null ? own.token : sharedFence(), data.floor);
     }
 
-    private void record(String name, long token) {
-        data.groups.put(name, Math.max(token, sharedFence(name)));
+    private void pin(String name, long fence) {
+        if (liveFence(name) == null && mutant != Mutant.M54_REFUSAL_PINS_NO_FENCE) {
+            data.fences.put(name, new Fence(fence, millis() + fenceMillis));
+        }
+    }
+
+    private void record(long token) {
+        data.group = Math.max(token, sharedFence());
         if (mutant != Mutant.M46_PAST_NOT_RAISED) {
             data.past = Math.max(data.past, token);
         }
@@ -245,14 +251,21 @@ public final class ModelServer {
             if (counts(p.name(), key) && (!p.again() || same)) {
                 if (mutant != Mutant.M41_KEPT_TOKEN_NOT_IN_HIGH) {
                     data.high = Math.max(data.high, key.token);
-                    record(p.name(), key.token);
+                    record(key.token);
                 }
                 data.locks.put(p.name(), new Key(key.owner, key.token, now / 1000 + p.leaseMillis()));
                 return vote(p.again() ? Answer.OK : Answer.MINE, key.token, 0, "");
             }
+            if (p.again() && mutant != Mutant.M55_GROUP_OVERTAKES_AN_ACCEPTED_OWNER) {
+                Fence own = liveFence(p.name());
+                fence = Math.max(Math.max(own == null ? 0 : own.token, key.token), data.floor);
+            }
         }
         boolean stale = mutant == Mutant.M11_EQUAL_TOKEN_ACCEPTED ? p.token() < fence : p.token() <= fence;
         if (stale && mutant != Mutant.M02_FENCE_NOT_CHECKED) {
+            if (key == null) {
+                pin(p.name(), fence);
+            }
             return vote(Answer.STALE, fence, 0, "");
         }
         if (p.token() > Math.max(data.high + STEP, now + p.aheadMicros()) || p.token() >= TokenSource.TOKENS_END) {
@@ -260,7 +273,7 @@ public final class ModelServer {
         }
         long until = mutant == Mutant.M35_LEASE_NOT_SET ? Long.MAX_VALUE / 2 : now / 1000 + p.leaseMillis();
         data.locks.put(p.name(), new Key(p.owner(), p.token(), until));
-        record(p.name(), p.token());
+        record(p.token());
         data.fences.remove(p.name());
         if (mutant != Mutant.M33_HIGH_NOT_RAISED) {
             data.high = Math.max(data.high, p.token());
@@ -307,19 +320,18 @@ public final class ModelServer {
             boolean own = key != null && key.owner.equals(each.owner());
             boolean has = near && own && key.token == each.token() && counts(each.name(), key);
             boolean above = ballot > fence || mutant == Mutant.M47_REGAIN_IGNORES_THE_FENCE;
-            if (near && !has && create && above && (key == null || own)) {
+            if (near && !has && create && above && (key == null || (own && key.token <= each.token()))) {
                 data.locks.put(each.name(), new Key(each.owner(), each.token(), millis() + each.leaseMillis()));
                 has = true;
+            } else if (near && create && key == null) {
+                pin(each.name(), fence);
             }
             if (has && ballot > fence && (create || mutant != Mutant.M48_CONFIRMATION_LEAVES_THE_FENCE)) {
                 data.fences.put(each.name(), new Fence(ballot, millis() + fenceMillis));
                 raised = true;
             }
-            if (has
-                    && ballot > sharedFence(each.name())
-                    && !create
-                    && mutant != Mutant.M48_CONFIRMATION_LEAVES_THE_FENCE) {
-                record(each.name(), ballot);
+            if (has && ballot > sharedFence() && !create && mutant != Mutant.M48_CONFIRMATION_LEAVES_THE_FENCE) {
+                record(ballot);
                 raised = true;
             }
             largest = Math.max(largest, fence);

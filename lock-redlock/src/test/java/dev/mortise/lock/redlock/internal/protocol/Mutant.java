@@ -34,6 +34,8 @@ public enum Mutant {
     M51_GENERATIONS_COUNTED_TOGETHER,
     M52_ANY_LIST_ADMITS,
     M53_NEW_MEMBER_WAITS_FROM_ITS_MARK,
+    M54_REFUSAL_PINS_NO_FENCE,
+    M55_GROUP_OVERTAKES_AN_ACCEPTED_OWNER,
     // These bugs are in the client. The simulation imitates them by changing its messages or its timers.
     M01_TOKENS_COUNTED_TOGETHER,
     M06_JOIN_READS_TOO_FEW,

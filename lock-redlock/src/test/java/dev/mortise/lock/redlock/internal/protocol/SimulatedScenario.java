@@ -50,6 +50,11 @@ record SimulatedScenario(int servers, int timeout, boolean silent, boolean fresh
         DROPP("cm"),
         /** The client's next request to each of these servers arrives a second time, t later. */
         DUP("cmt"),
+        /**
+         * From now on, another name of the group overtakes every ballot and every later round, and at these servers
+         * also every first round.
+         */
+        BUSY("m"),
         /** The server's clock steps by t. */
         JUMP("nt"),
         /** The server is unreachable for t. */
@@ -207,6 +212,7 @@ record SimulatedScenario(int servers, int timeout, boolean silent, boolean fresh
                                     Kind.DROPQ,
                                     Kind.DROPP,
                                     Kind.DUP,
+                                    Kind.BUSY,
                                     Kind.DOWN));
             kinds.addAll(List.of(more));
         }

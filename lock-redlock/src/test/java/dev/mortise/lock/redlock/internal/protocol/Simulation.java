@@ -55,6 +55,8 @@ final class Simulation {
         G1,
         /** When the faults have ended, a free lock is granted. */
         L1,
+        /** Only a rival for the same name causes a refusal. */
+        L2,
         /** The protocol throws no unexpected exception. */
         D0
     }
@@ -90,6 +92,10 @@ final class Simulation {
     private final List<Long> totalLosses = new ArrayList<>();
     private final List<Long> majorityLosses = new ArrayList<>();
     private final Set<String> faulted = new HashSet<>();
+
+    /** For each name, when each owner's proposal last reached a server. A key in the way counts as one. */
+    private final Map<String, Map<String, Long>> contenders = Map.of("x", new HashMap<>(), "y", new HashMap<>());
+
     private final IdentityHashMap<List<Kept>, int[]> reallyKept = new IdentityHashMap<>();
 
     /** The virtual time, in microseconds. */
@@ -103,6 +109,10 @@ final class Simulation {
     private boolean clocksJumped;
     private boolean repaired;
     private boolean rolledBack;
+
+    /** The servers of the last {@link Kind#BUSY} step. */
+    private int overtaken;
+
     private long resourceToken;
     private long resourceValue;
     private long resourceWrites;
@@ -471,6 +481,14 @@ final class Simulation {
             return new Vote(Answer.OK, p.token(), 0, "", 1);
         }
 
+        /** A client next to the server takes and releases another name with a slightly larger token. */
+        private void overtake(ModelServer server, long token, long aheadMicros) {
+            if (server.votes()) {
+                server.propose("near", new Proposal("z", "near", token + 1, 400, false, aheadMicros, TERMS));
+                server.release("z", "near", Long.MAX_VALUE);
+            }
+        }
+
         private ServerState invented() {
             return new ServerState(null, 0, BEGIN + now, 0, 1, TERMS, 1, true, false, -1, 0);
         }
@@ -498,7 +516,14 @@ final class Simulation {
                     List.of(p.owner()),
                     () -> "propose " + p.name() + " " + p.owner() + " " + (p.token() - BEGIN)
                             + (p.again() ? " again" : ""),
-                    server -> server.propose(call, sent));
+                    server -> {
+                        if (p.again() ? overtaken != 0 : (overtaken >> node & 1) != 0) {
+                            overtake(server, sent.token(), sent.aheadMicros());
+                        }
+                        Vote its = server.propose(call, sent);
+                        contenders.get(p.name()).put(its.answer() == Answer.HELD ? Tally.holder(its) : p.owner(), now);
+                        return its;
+                    });
             String proposed = p.owner() + " " + p.token();
             return switch (mutant) {
                 case M01_TOKENS_COUNTED_TOGETHER ->
@@ -567,7 +592,12 @@ final class Simulation {
                     node,
                     kept.stream().map(Kept::owner).toList(),
                     () -> (create ? "regain " : "confirm ") + kept.get(0).owner() + " " + (ballot.token() - BEGIN),
-                    server -> server.regain(call, kept, ballot, create));
+                    server -> {
+                        if (overtaken != 0) {
+                            overtake(server, ballot.token(), ballot.aheadMicros());
+                        }
+                        return server.regain(call, kept, ballot, create);
+                    });
         }
 
         @Override
@@ -692,6 +722,11 @@ final class Simulation {
                         + " until " + claim.until / 1000.0);
             } else {
                 log(() -> "c" + c.id + ": not granted " + owner + ": " + (outcome == null ? failure : outcome));
+                if (outcome instanceof Outcome.Held
+                        && contenders.get(nameOf(name)).entrySet().stream()
+                                .allMatch(last -> last.getKey().equals(owner) || last.getValue() < requested)) {
+                    found(Property.L2, owner + " was refused without a rival");
+                }
                 if (failure instanceof StoreFailure unavailable && unavailable.mayHaveTakenEffect()) {
                     Claim claim = new Claim();
                     claim.owner = owner;
@@ -963,6 +998,7 @@ final class Simulation {
                 c.doubled = step.a();
                 c.doubledAfter = t;
             }
+            case BUSY -> overtaken = step.a();
             case JUMP -> {
                 serverAhead[node] += t * MILLI;
                 clocksJumped = true;
