@@ -114,6 +114,10 @@ public final class RedisProvider implements BackendProvider {
             throw new IllegalArgumentException("user is given without a password");
         }
         TlsSockets sockets = given != null || tls == null ? given : new TlsSockets(tls);
+        if (cluster && sockets != null) {
+            sockets =
+                    sockets.forCluster(hosts.stream().map(HostAndPort::getHost).toList());
+        }
         Duration timeout = context.callTimeout();
         String host = hosts.get(0).getHost();
         ClientConfig config = new ClientConfig(

@@ -11,6 +11,7 @@ import dev.mortise.lock.redis.internal.connection.SlotMap;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreUri;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -18,6 +19,8 @@ import java.util.Map;
 import org.assertj.core.api.AbstractStringAssert;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 @RealTime
 @ExtendWith(QuietLog.class)
@@ -73,21 +76,64 @@ class TlsTest extends TlsSuite {
         refusalAt("rediss://localhost:" + port, "trust", ca()).contains("NOAUTH", "user and password");
     }
 
+    /** Starts a Cluster of one node. */
+    private RedisServer cluster(int tlsPort, String clients) {
+        String bus = String.valueOf(Ports.free());
+        RedisServer node = server(
+                tlsPort, "server", clients, "--tls-cluster", "yes", "--cluster-enabled", "yes", "--cluster-port", bus);
+        node.ask("CLUSTER", "ADDSLOTSRANGE", "0", String.valueOf(SlotMap.SLOTS - 1));
+        return node;
+    }
+
+    private static void awaitHealthy(RedisServer node) {
+        await().until(() -> ((String) node.ask("CLUSTER", "INFO")).contains("cluster_state:ok"));
+    }
+
+    /** Gives the server a new certificate for one subject alternative name. */
+    private void certify(RedisServer server, String name, String authority) throws Exception {
+        Path file = server.folder().resolve("new.crt");
+        List<String> words = new ArrayList<>(List.of("openssl", "req", "-x509", "-subj", "/CN=node"));
+        words.addAll(List.of("-key", certificates.key("server").toString(), "-out", file.toString()));
+        words.addAll(List.of("-CA", certificates.pem(authority).toString()));
+        words.addAll(List.of("-CAkey", certificates.key(authority).toString(), "-addext", "subjectAltName=" + name));
+        assertThat(new ProcessBuilder(words).start().waitFor()).isZero();
+        server.ask("CONFIG", "SET", "tls-cert-file", file.toString());
+    }
+
+    /** The seed announces another server, which has the given certificate. */
+    @ParameterizedTest
+    @CsvSource({
+        "DNS:localhost, ca,",
+        "IP:127.0.0.1, ca,",
+        "DNS:elsewhere.example.com, ca, is for another host",
+        "IP:127.0.0.2, ca, is for another host",
+        "DNS:localhost, other-ca, not trusted"
+    })
+    void aNodeAtAnAddressNeedsACertificateForItOrForTheSeed(String name, String authority, String refusal)
+            throws Exception {
+        int seedPort = Ports.free();
+        int nodePort = Ports.free();
+        try (RedisServer seed = cluster(seedPort, "no");
+                RedisServer node = cluster(nodePort, "no")) {
+            certify(node, name, authority);
+            seed.ask("CONFIG", "SET", "cluster-announce-ip", "127.0.0.1");
+            seed.ask("CONFIG", "SET", "cluster-announce-tls-port", String.valueOf(nodePort));
+            String uri = "redis+cluster://127.0.0.1:" + Ports.free() + ",localhost:" + seedPort;
+            if (refusal == null) {
+                awaitHealthy(node);
+                assertLocks(openUri(uri, "tls", "true", "trust", ca()));
+                assertThat(node.calls()).containsKey("set");
+            } else {
+                refusalAt(uri, "tls", "true", "trust", ca()).contains("127.0.0.1:" + nodePort, refusal);
+            }
+        }
+    }
+
     @Test
     void clustersSpeakTlsToo() throws Exception {
         int own = Ports.free();
-        try (RedisServer node = server(
-                own,
-                "server",
-                "yes",
-                "--tls-cluster",
-                "yes",
-                "--cluster-enabled",
-                "yes",
-                "--cluster-port",
-                String.valueOf(Ports.free()))) {
-            node.ask("CLUSTER", "ADDSLOTSRANGE", "0", String.valueOf(SlotMap.SLOTS - 1));
-            await().until(() -> ((String) node.ask("CLUSTER", "INFO")).contains("cluster_state:ok"));
+        try (RedisServer node = cluster(own, "yes")) {
+            awaitHealthy(node);
             String uri = "redis+cluster://localhost:" + own;
             String client = identity("client");
             assertLocks(openUri(uri, "tls", "true", "trust", ca(), "identity", client));
@@ -124,6 +170,10 @@ class TlsTest extends TlsSuite {
             refusalAt(uri, "password", PASSWORD).contains("localhost:" + own, "rediss:// or tls=true");
             refusalAt(uri, "tls", "true", "password", PASSWORD).contains("not trusted", "trust=");
             assertThat(sentinel.port()).isPositive();
+            // A certificate for the sentinel's host does not identify the master.
+            certify(server, "DNS:localhost", "ca");
+            refusalAt(uri, "tls", "true", "trust", ca(), "password", PASSWORD)
+                    .contains("127.0.0.1:" + master, "is for another host");
         }
     }
 }
