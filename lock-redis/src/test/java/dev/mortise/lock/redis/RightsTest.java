@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
 import dev.mortise.lock.RealTime;
@@ -21,6 +23,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -34,6 +37,14 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import redis.clients.authentication.core.SimpleToken;
+import redis.clients.authentication.core.TokenAuthConfig;
+import redis.clients.jedis.DefaultJedisClientConfig;
+import redis.clients.jedis.RedisClient;
+import redis.clients.jedis.RedisProtocol;
+import redis.clients.jedis.authentication.AuthXManager;
 
 /** Tests passwords, and the minimal ACL permissions with which everything works. */
 @ExtendWith(QuietLog.class)
@@ -306,6 +317,43 @@ class RightsTest {
                         .toList())
                 .hasSize(1)
                 .allMatch(line -> line.contains("docs/stores/redis.md"));
+    }
+
+    /** On RESP2, Jedis refuses to subscribe with a token login. On RESP3, the server refuses this user. */
+    @ParameterizedTest
+    @ValueSource(strings = {"RESP2", "RESP3"})
+    @RealTime
+    void aRefusedSubscriptionCostsOneConnectionAndOneWarning(RedisProtocol protocol) throws Exception {
+        user("least", "secret", without("+subscribe"));
+        long now = System.currentTimeMillis();
+        AuthXManager tokens = new AuthXManager(TokenAuthConfig.builder()
+                .identityProviderConfig(() -> () -> new SimpleToken("least", "secret", now + 3_600_000, now, Map.of()))
+                .expirationRefreshRatio(0.8f)
+                .tokenRequestExecTimeoutInMs(10_000)
+                .build());
+        try (RedisClient jedis = RedisClient.builder()
+                        .hostAndPort("127.0.0.1", server.port())
+                        .clientConfig(DefaultJedisClientConfig.builder()
+                                .protocol(protocol)
+                                .authXManager(tokens)
+                                .build())
+                        .build();
+                LockClient waiter = LockClient.builder(RedisLocks.over(jedis)).build();
+                LockBackend holder = least()) {
+            Grant held = acquire(holder, "a");
+            assertThat(waiter.lock("a").tryAcquire(Duration.ofSeconds(2))).isEmpty();
+            assertThat(jedis.getPool().getCreatedCount()).isLessThanOrEqualTo(3);
+            CompletableFuture<Optional<Lease>> wait = waiter.lock("a").tryAcquireAsync(Duration.ofSeconds(20));
+            holder.release(held.claim());
+            wait.get(20, TimeUnit.SECONDS).orElseThrow().close();
+        } finally {
+            tokens.stop();
+        }
+        assertThat(warnings())
+                .filteredOn(line -> line.contains("they poll instead"))
+                .singleElement()
+                .asString()
+                .contains(protocol == RedisProtocol.RESP2 ? "RESP2" : "NOPERM");
     }
 
     @Test

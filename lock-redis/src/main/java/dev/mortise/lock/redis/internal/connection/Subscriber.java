@@ -16,6 +16,7 @@ import java.util.concurrent.locks.LockSupport;
 import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 import redis.clients.jedis.JedisPubSub;
+import redis.clients.jedis.exceptions.JedisConnectionException;
 import redis.clients.jedis.exceptions.JedisDataException;
 import redis.clients.jedis.exceptions.JedisException;
 
@@ -32,6 +33,9 @@ public final class Subscriber {
     private static final long FIRST_PAUSE = TimeUnit.MILLISECONDS.toNanos(40);
     private static final long LONGEST_PAUSE = TimeUnit.SECONDS.toNanos(1);
 
+    /** How long waiters only poll after a refusal, because each try costs a connection. */
+    private static final long REFUSAL_PAUSE = TimeUnit.SECONDS.toNanos(30);
+
     private final Connections servers;
     private final Waiters waiters;
     private final long callTimeout;
@@ -47,8 +51,11 @@ public final class Subscriber {
 
     private @Nullable Session session;
 
-    /** Whether the server's refusal to subscribe was logged. */
+    /** Whether a refusal to subscribe was logged. */
     private volatile boolean refusalLogged;
+
+    /** The {@link System#nanoTime} before which no connection is opened. */
+    private volatile long pausedUntil = System.nanoTime();
 
     public Subscriber(Connections servers, Waiters waiters, long callTimeout) {
         this.servers = servers;
@@ -59,9 +66,16 @@ public final class Subscriber {
 
     /** Subscribes to the waiter's channel. Returns false if the connection fails or the deadline passes first. */
     public boolean subscribe(Waiters.Waiter waiter, Deadline wait) throws InterruptedException {
+        if (isPaused()) {
+            return false;
+        }
         start();
         send();
         return waiters.awaitSubscribed(waiter, wait);
+    }
+
+    private boolean isPaused() {
+        return System.nanoTime() - pausedUntil < 0;
     }
 
     /** Closes the waiters, and then the connection. */
@@ -198,13 +212,7 @@ public final class Subscriber {
             try {
                 worked = listen();
             } catch (RuntimeException | StoreFailure | InterruptedException e) {
-                boolean refused = e instanceof JedisDataException && !refusalLogged;
-                refusalLogged |= refused;
-                LOG.log(
-                        refused ? Level.WARNING : Level.DEBUG,
-                        "waiters cannot be notified of releases (" + e.getMessage()
-                                + "); they poll instead. The required permissions are listed in docs/stores/redis.md",
-                        e);
+                onFailure(e);
             }
             mutex.lock();
             try {
@@ -225,6 +233,22 @@ public final class Subscriber {
         }
     }
 
+    private void onFailure(Exception failure) {
+        // Jedis itself refuses to subscribe with a token login on RESP2.
+        boolean refused = failure instanceof JedisException && !(failure instanceof JedisConnectionException);
+        if (refused
+                && !(failure instanceof JedisDataException reply
+                        && Failures.errorReply(reply).isTransient())) {
+            pausedUntil = System.nanoTime() + REFUSAL_PAUSE;
+        }
+        LOG.log(
+                refused && !refusalLogged ? Level.WARNING : Level.DEBUG,
+                "waiters cannot be notified of releases (" + failure.getMessage()
+                        + "); they poll instead. See docs/stores/redis.md for the required permissions and protocol",
+                failure);
+        refusalLogged |= refused;
+    }
+
     /**
      * Reads notifications on one connection until it breaks or has no subscriptions left. Throws if it could not
      * subscribe.
@@ -233,6 +257,9 @@ public final class Subscriber {
         Session created = null;
         boolean worked = false;
         try {
+            if (isPaused()) {
+                return false;
+            }
             TimedConnection connection;
             try (Deadline wait = Deadline.uninterruptible(Duration.ofNanos(callTimeout))) {
                 connection = servers.borrowAny(wait);
