@@ -28,7 +28,10 @@ import redis.clients.jedis.exceptions.JedisException;
 final class Probe {
     private static final Logger LOG = System.getLogger(Probe.class.getName());
 
+    private static final String TIME_ERROR = "return {redis.pcall('TIME').err}";
+
     private final String store;
+    private final String prefix;
     private final int replicas;
     private final boolean cluster;
     private final Set<String> versions = new HashSet<>();
@@ -40,8 +43,9 @@ final class Probe {
      * @param replicas how many replicas each master must have
      * @param cluster whether the client is configured for a Cluster
      */
-    Probe(String store, int replicas, boolean cluster) {
+    Probe(String store, String prefix, int replicas, boolean cluster) {
         this.store = store;
+        this.prefix = prefix;
         this.replicas = replicas;
         this.cluster = cluster;
     }
@@ -80,8 +84,32 @@ final class Probe {
         TimedConnection connection = servers.borrow(at, wait);
         try {
             check(connection, wait);
+            requireTimeInScripts(connection, wait);
         } finally {
             servers.giveBack(connection);
+        }
+    }
+
+    /** Tokens come from the server's clock. A missing right is no reason to refuse: the user may only want to read. */
+    private void requireTimeInScripts(TimedConnection connection, Deadline wait) throws StoreFailure {
+        CommandArguments request = new CommandArguments(Protocol.Command.EVAL).add(TIME_ERROR);
+        if (cluster) {
+            request.add(0);
+        } else {
+            // A proxy routes a script by its key.
+            request.add(1).add(StoredLayout.of(prefix, "probe").lock());
+        }
+        if (advisory(connection, wait, request) instanceof List<?> errors
+                && errors.size() == 1
+                && errors.get(0) instanceof byte[] reply) {
+            JedisDataException error = new JedisDataException(new String(reply, StandardCharsets.UTF_8));
+            if (Failures.code(error).isEmpty()) {
+                throw new StoreFailure(
+                        connection.server + " does not allow TIME in scripts (" + error.getMessage() + ")",
+                        Failures.ALLOW_COMMAND,
+                        false,
+                        null);
+            }
         }
     }
 

@@ -113,7 +113,7 @@ public final class RedisLocks {
     private static LockBackend open(Servers servers, String prefix, BackendContext context) {
         Settings settings = new Settings(STORE, prefix, 0, servers.isCluster(), context);
         return new RedisBackend(settings, new Connections(servers, null, context.callTimeout()))
-                .probed(new Probe(STORE, 0, servers.isCluster()));
+                .probed(new Probe(STORE, prefix, 0, servers.isCluster()));
     }
 
     /** Finds a public method by name: the client classes differ between Jedis versions, and their methods do not. */

@@ -142,7 +142,7 @@ public final class RedisProvider implements BackendProvider {
         }
         Connections servers = new Connections(deployment, config, timeout);
         return new RedisBackend(new Settings(uri.toString(), prefix, replicas, cluster, context), servers)
-                .probed(new Probe(uri.toString(), replicas, cluster));
+                .probed(new Probe(uri.toString(), prefix, replicas, cluster));
     }
 
     private static void requireAllUsed(StoreUri uri) {

@@ -1,10 +1,12 @@
 package dev.mortise.lock.redis;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.BackendContext;
@@ -18,6 +20,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -141,6 +144,43 @@ class ManagedServiceTest {
         assertThat(backend.renew(held).live()).hasSize(20);
         second.ask("SCRIPT", "FLUSH");
         assertThat(backend.renew(held).live()).hasSize(20);
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void aServerWithoutTimeInScriptsIsRefusedAtConnect(Route route) throws Exception {
+        Endpoint endpoint = closeLater(new Endpoint(closeLater(new RedisServer("--rename-command", "TIME", ""))));
+        assertThatThrownBy(() -> connect(route, endpoint, RedisStore.CALL_TIMEOUT))
+                .isInstanceOfSatisfying(
+                        LockStoreException.class,
+                        e -> assertThat(e.isTransient()).isFalse())
+                .hasMessageContaining("does not allow TIME in scripts");
+    }
+
+    @Test
+    void anotherDisabledCommandIsNamed() throws Exception {
+        RedisServer server = closeLater(new RedisServer("--rename-command", "MGET", ""));
+        LockBackend backend = closeLater(RedisStore.connect(server.port(), RedisStore.CALL_TIMEOUT, Map.of()));
+        assertThatThrownBy(() -> acquire(backend, "a")).hasMessageContainingAll("(mget)", "enable that command");
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "access a non local key in a cluster node",
+                "access a slot not served",
+                "execute a command while the cluster is down"
+            })
+    void aWaitOutlastsASlotThatMovesUnderAScript(String error) throws Exception {
+        Endpoint endpoint = closeLater(new Endpoint(first));
+        LockClient client = closeLater(LockClient.connect("redis://127.0.0.1:" + endpoint.port()));
+        AtomicInteger scripts = new AtomicInteger();
+        endpoint.intercept(command -> command.startsWith("EVAL") && scripts.incrementAndGet() < 3
+                ? "-ERR Script attempted to " + error + "\r\n"
+                : null);
+        try (Lease lease = client.lock("a").tryAcquire(Duration.ofSeconds(20)).orElseThrow()) {
+            assertThat(lease.token()).isPositive();
+        }
     }
 
     /** The empty reply stands for a command that is ignored. */

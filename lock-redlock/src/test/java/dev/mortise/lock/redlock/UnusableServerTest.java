@@ -81,7 +81,11 @@ class UnusableServerTest {
     @Test
     void errorNamesARenamedCommand() {
         try (Deployment managed = new Deployment(3, "--rename-command", "TIME", "hidden")) {
-            assertThatThrownBy(managed::client).hasMessageContaining("TIME failed");
+            assertThatThrownBy(managed::client)
+                    .isInstanceOfSatisfying(
+                            LockStoreException.class,
+                            e -> assertThat(e.isTransient()).isFalse())
+                    .hasMessageContaining("TIME failed");
         }
     }
 

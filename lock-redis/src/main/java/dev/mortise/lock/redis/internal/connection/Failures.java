@@ -35,6 +35,16 @@ public final class Failures {
     /** The error codes of a server that is no longer the master. Its address may already lead to another server. */
     private static final Set<String> DEMOTED = Set.of("READONLY", "LOADING", "MASTERDOWN", "NOREPLICAS");
 
+    /** Matches the errors of a script whose slot moves or fails while it runs. It may have written before. */
+    private static final Pattern SLOT_GONE =
+            Pattern.compile("non local key in a cluster node|a slot not served|while the cluster is down");
+
+    /** Matches the errors for a command that the server has disabled, for all clients or in scripts. */
+    private static final Pattern DISABLED =
+            Pattern.compile("(?i)unknown (\\w+ )?command|command is not allowed from script");
+
+    public static final String ALLOW_COMMAND = "enable that command, or use a server that has it";
+
     private Failures() {}
 
     public static boolean isDemoted(JedisDataException error) {
@@ -91,11 +101,13 @@ public final class Failures {
         if (matcher.find()) {
             return matcher.group(1);
         }
-        // Two errors have no code: AUTH at a server without a password, and an ACL denial inside a script in Redis 7.0.
+        // Two errors have no code: AUTH at a server without a password, and an ACL denial inside a script.
         String lower = message.toLowerCase(Locale.ROOT);
         return lower.contains("without any password configured")
                 ? "WRONGPASS"
-                : lower.contains("user executing the script can't") ? "NOPERM" : "";
+                : lower.contains("user executing the script can't") || lower.contains("acl failure in script")
+                        ? "NOPERM"
+                        : "";
     }
 
     /** Maps an error reply. */
@@ -114,7 +126,13 @@ public final class Failures {
         if (what.contains("cluster support disabled")) {
             return new StoreFailure(what, "the server is not part of a Cluster: use redis://", false, error);
         }
+        if (SLOT_GONE.matcher(what).find()) {
+            return StoreFailure.temporary(what, "retry when the cluster is healthy", true, error);
+        }
         String code = code(error);
+        if (code.isEmpty() && DISABLED.matcher(what).find()) {
+            return new StoreFailure(what + Script.commandOf(what), ALLOW_COMMAND, true, error);
+        }
         String advice = switch (code) {
             case "READONLY" -> "the server is a replica: use the address of the master, or redis+sentinel://";
             case "LOADING" -> "the server is starting: retry when it has loaded its data";

@@ -17,7 +17,7 @@ public final class Failures {
     /** Redis error codes that a retry does not fix. */
     private static final Pattern PERMANENT = Pattern.compile(
             "\\b(NOAUTH|WRONGPASS|NOPERM|WRONGTYPE|OOM|MISCONF|DENIED)\\b|user executing the script can't"
-                    + "|(?i:unknown (Redis )?command)|" + UNSUITABLE);
+                    + "|ACL failure in script|not allowed from script|(?i:unknown (\\w+ )?command)|" + UNSUITABLE);
 
     private Failures() {}
 
