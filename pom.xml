@@ -185,7 +185,7 @@
       <dependency>
         <groupId>org.postgresql</groupId>
         <artifactId>postgresql</artifactId>
-        <version>42.7.13</version>
+        <version>42.7.15</version>
         <exclusions>
           <!-- Unused annotations. -->
           <exclusion>
@@ -293,7 +293,7 @@
       <dependency>
         <groupId>org.apache.zookeeper</groupId>
         <artifactId>zookeeper</artifactId>
-        <version>3.9.5</version>
+        <version>3.9.6</version>
         <exclusions>
           <exclusion>
             <groupId>ch.qos.logback</groupId>

@@ -205,7 +205,7 @@ public final class ZooKeeperServer implements AutoCloseable {
         return all;
     }
 
-    /** Returns the server's version, such as 3.9.5. */
+    /** Returns the server's version, such as 3.9.6. */
     public String version() {
         return metrics().getOrDefault("version", "").replaceAll("-.*", "");
     }
