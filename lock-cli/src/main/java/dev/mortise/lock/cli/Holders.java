@@ -23,9 +23,9 @@ final class Holders {
         String rest = seconds(holder.rest()) + " s";
         return Text.quoted(name) + " is " + state(holder)
                 + switch (holder.state()) {
-                    case HELD -> " by " + owner + ", for " + rest + " unless renewed";
-                    case RESERVED -> " by " + owner + ", for " + rest + " unless extended";
-                    case DONE -> ", as recorded by " + owner + ", and remembered for " + rest;
+                    case HELD -> " by " + owner + "; its lease expires in " + rest + " unless renewed";
+                    case RESERVED -> " by " + owner + "; it expires in " + rest + " unless extended";
+                    case DONE -> ", as recorded by " + owner + "; it is forgotten in " + rest;
                     case BROKEN -> ", free in " + rest;
                     case QUARANTINED -> ", free in " + rest + "; its last holder was " + owner;
                 };

@@ -150,7 +150,7 @@ class RunTest {
         assertThat(patient.out()).isEmpty();
         Mortise status = mortise("status", "x");
         assertThat(status.exit()).isZero();
-        assertThat(status.out()).contains("'x' is held by ").contains("token");
+        assertThat(status.out()).containsPattern("'x' is held by .*, token \\d+; its lease expires in [\\d.]+ s");
         Processes.signal("TERM", holder.pid());
         assertThat(holder.exit()).isEqualTo(143);
         assertFree("x");
