@@ -8,8 +8,17 @@ import org.jspecify.annotations.Nullable;
 
 /** How {@code mortise run} gets its lock: by waiting, or only if the job is due. */
 interface Admission {
-    /** The end of a run. It is not complete if the command may have been cut short, whatever its exit code. */
-    record Exit(int code, boolean complete) {}
+    /**
+     * The end of a run.
+     *
+     * @param complete false if the command may have been cut short, whatever its exit code
+     * @param childrenTimedOut whether the only reason for that is a time limit that ended its children
+     */
+    record Exit(int code, boolean complete, boolean childrenTimedOut) {
+        Exit(int code, boolean complete) {
+            this(code, complete, false);
+        }
+    }
 
     interface Work {
         /** Runs the command, and releases the lease if asked to. */

@@ -125,7 +125,8 @@ final class Commands {
                         .footer(
                                 "",
                                 "COMMAND finds the fencing token in MORTISE_TOKEN. Exit code: COMMAND's own; 1 not acquired or skipped;"
-                                        + " 64 usage; 69 store; 70 internal; 75 lock lost or broken; 124 --max-hold reached;"
+                                        + " 64 usage; 69 store; 70 internal; 75 lock lost or broken; 124 --max-hold reached,"
+                                        + " or the children of an --until-done job were ended;"
                                         + " 126, 127 not executable, not found; 128+n signal n.",
                                 REFERENCE));
     }

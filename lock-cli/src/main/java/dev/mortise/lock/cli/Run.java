@@ -257,7 +257,7 @@ final class Run implements LockListener, SignalHandler, Runnable {
             Text.complain("the guardian of the command was killed, and the command was ended");
             return new Admission.Exit(Failure.INTERNAL, false);
         }
-        return new Admission.Exit(running.await(), complete && !stopRequested);
+        return new Admission.Exit(running.await(), complete && !stopRequested, !complete && !stopRequested);
     }
 
     /**

@@ -48,8 +48,14 @@ record ScheduledRun(
                 Exit exit = work.run(lease, !untilDone);
                 code[0] = exit.code();
                 if (exit.code() == 0 && untilDone && !exit.complete()) {
-                    Text.complain(Text.quoted(target.name())
-                            + " is not marked as done, because its work may have been cut short");
+                    String reason = "its work may have been cut short";
+                    if (exit.childrenTimedOut()) {
+                        code[0] = Failure.HELD_TOO_LONG;
+                        reason = "processes that it left running were ended; if they are not part of its work,"
+                                + " use --linger 0 to end them at once, or start them with setsid to keep them";
+                    }
+                    Text.complain(Text.quoted(target.name()) + " is not marked as done and will be repeated, because "
+                            + reason);
                     throw new CommandFailed();
                 }
                 if (exit.code() != 0) {

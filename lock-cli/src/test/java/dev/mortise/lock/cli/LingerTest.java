@@ -41,12 +41,25 @@ class LingerTest extends CommandTest {
         assertThat(isMarked()).isTrue();
     }
 
+    /** Exit code 0 tells a scheduler that no server will repeat the job. */
     @ParameterizedTest
-    @CsvSource({"--linger 0.2, true", "--max-hold 2, false"})
-    void aChildThatStaysIsNamedAndEnded(String limit, boolean marked) throws Exception {
-        Mortise run = start(JOB + limit, "sleep 600 & echo $!");
-        assertThat(run.exit()).isZero();
-        assertThat(run.err()).contains(run.out().strip() + " (sleep)", "raise " + limit.split(" ", -1)[0]);
+    @CsvSource({
+        // the options, the command's exit code, that of mortise, the limit to raise, whether the job is marked
+        JOB + ", 0, 124, --linger, false",
+        JOB + "--linger 0, 0, 0, --linger, true",
+        JOB + "--max-hold 2, 0, 124, --max-hold, false",
+        JOB + "--max-hold 2, 3, 3, --max-hold, false",
+        "run job --slot 2026-03-01 --max-hold 2, 0, 0, --max-hold, true",
+        "run job --max-hold 2, 0, 0, --max-hold, false"
+    })
+    void aChildThatStaysIsNamedAndEnded(String options, int own, int code, String limit, boolean marked)
+            throws Exception {
+        Mortise run = start(options, "sleep 600 & echo $!; exit " + own);
+        assertThat(run.exit()).as(run.err()).isEqualTo(code);
+        assertThat(run.err()).contains(run.out().strip() + " (sleep)", "raise " + limit);
+        if (code != own) {
+            assertThat(run.err()).contains("will be repeated", "--linger 0", "setsid");
+        }
         processes.awaitNone(Mortise.LONG);
         assertThat(isMarked()).isEqualTo(marked);
     }
