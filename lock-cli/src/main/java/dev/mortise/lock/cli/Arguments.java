@@ -19,6 +19,9 @@ import java.util.Objects;
 final class Arguments {
     private static final byte[][] NONE = {};
 
+    /** Coding turns a byte into at most five, and Linux limits an argument to 128 KiB. */
+    private static final int PIECE = 16 * 1024;
+
     private final String[] decoded;
     private final byte[][] raw;
 
@@ -143,11 +146,24 @@ final class Arguments {
         return false;
     }
 
-    /** Returns the arguments at and after {@code from}, in the format that {@code command.sh} expects. */
+    /**
+     * Returns the arguments at and after {@code from}, in the format that {@code command.sh} expects. If coded, they are
+     * pieces of one list of single-quoted words, which a shell decodes in linear time.
+     */
     List<String> command(int from, boolean coded) {
         List<String> command = new ArrayList<>();
+        StringBuilder words = new StringBuilder();
         for (int i = from; i < decoded.length; i++) {
-            command.add(coded ? code(bytes(i)) : new String(bytes(i), StandardCharsets.US_ASCII));
+            String word = new String(bytes(i), StandardCharsets.ISO_8859_1);
+            if (coded) {
+                words.append(" '").append(word.replace("'", "'\\''")).append('\'');
+            } else {
+                command.add(word);
+            }
+        }
+        byte[] list = words.toString().getBytes(StandardCharsets.ISO_8859_1);
+        for (int i = 0; i < list.length; i += PIECE) {
+            command.add(code(Arrays.copyOfRange(list, i, Math.min(list.length, i + PIECE))));
         }
         return command;
     }

@@ -10,17 +10,9 @@ unset mortise_gate
 mortise_how=$2
 shift 2
 if [ "$mortise_how" = coded ]; then
-  # Decode bytes that the JVM cannot pass in this locale. The dot protects trailing newlines, which $( ) drops.
-  for mortise_one in "$@"; do
-    case $mortise_one in
-      *\\*)
-        mortise_one=$(printf '%b.' "$mortise_one")
-        mortise_one=${mortise_one%.}
-        ;;
-    esac
-    set -- "$@" "$mortise_one"
-    shift
-  done
+  # Decode bytes that the JVM cannot pass in this locale. The arguments are pieces of one list of single-quoted words.
+  eval "set -- $(printf %b "$@")"
+  # The dot protects trailing newlines, which $( ) drops.
   MORTISE_LOCK=$(printf '%b.' "$MORTISE_LOCK")
   MORTISE_LOCK=${MORTISE_LOCK%.}
   MORTISE_STORE=$(printf '%b.' "$MORTISE_STORE")

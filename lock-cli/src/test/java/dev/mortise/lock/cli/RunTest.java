@@ -11,6 +11,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -95,6 +96,33 @@ class RunTest {
         Mortise status = Mortise.start(folder, other);
         assertThat(status.exit()).isZero();
         assertThat(status.out()).startsWith("'gr\u00f6\\' is free");
+    }
+
+    /** No byte is shell syntax, and neither the number nor the length of the arguments keeps the command from starting. */
+    @ParameterizedTest
+    @CsvSource({"dash, C", "bash, C", "bash, C.UTF-8"})
+    void manyArgumentsOfAnyBytes(String shell, String locale) throws Exception {
+        List<String> arguments = new ArrayList<>(List.of(
+                "", "'", "'\\''", "'; echo no; '", "$(echo no)", "`echo no`", "\\c", "\\0047", "%s", "*", "a\n\n"));
+        for (char c = 1; c < 256; c++) {
+            arguments.addAll(List.of("" + c, c + "'" + c + "\\" + c + "7"));
+        }
+        arguments.add("\u00c3\u00a9'".repeat(20_000));
+        for (int i = 0; i < 20_000; i++) {
+            arguments.add("photos/" + i + ".jpg");
+        }
+        byte[] expected = (String.join("\0", arguments) + "\0").getBytes(StandardCharsets.ISO_8859_1);
+        Path list = Files.write(folder.resolve("list"), expected);
+        Path bin = Files.createDirectory(folder.resolve("bin"));
+        Files.createSymbolicLink(bin.resolve("sh"), Path.of("/bin", shell));
+        List<String> words = new ArrayList<>(List.of("xargs", "-0", "-s", "1000000", "-a", list.toString()));
+        words.addAll(Mortise.words("run", "it's", "--", "printf", "%s\\0"));
+        ProcessBuilder builder = Mortise.builder(processes, folder).command(words);
+        builder.environment().put("LC_ALL", locale);
+        builder.environment().put("PATH", bin + ":" + System.getenv("PATH"));
+        Mortise run = Mortise.start(folder, builder);
+        assertThat(run.exit()).as(run.err()).isZero();
+        assertThat(Arrays.mismatch(run.outBytes(), expected)).isEqualTo(-1);
     }
 
     /** The exit code is the command's own. */
