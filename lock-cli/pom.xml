@@ -132,6 +132,8 @@
               <Automatic-Module-Name>dev.mortise.lock.cli</Automatic-Module-Name>
               <!-- Without this, JDK 24 and later warn when the SQLite driver loads its native library. -->
               <Enable-Native-Access>ALL-UNNAMED</Enable-Native-Access>
+              <!-- CtrlC runs the shutdown hooks. -->
+              <Add-Opens>java.base/java.lang</Add-Opens>
             </manifestEntries>
           </archive>
         </configuration>

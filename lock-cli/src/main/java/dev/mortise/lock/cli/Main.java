@@ -23,9 +23,10 @@ final class Main {
 
     /** The Java launcher accepts a package-private main class. */
     public static void main(String[] args) {
+        CtrlC.install();
         Environment.applyProperties();
         Logging.install();
-        System.exit(run(Arguments.of(args)));
+        CtrlC.exit(run(Arguments.of(args)));
     }
 
     static int run(Arguments arguments) {

@@ -416,6 +416,7 @@ final class Run implements LockListener, SignalHandler, Runnable {
 
     @Override
     public synchronized void handle(Signal caught) {
+        CtrlC.record(caught, started && !lingering);
         Guardian guardian = this.guardian;
         if (started && guardian != null) {
             stopRequested = true;

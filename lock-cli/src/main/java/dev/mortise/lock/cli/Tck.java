@@ -168,7 +168,9 @@ final class Tck implements SignalHandler {
     /** The first signal interrupts the run, which releases its locks. A second signal halts the JVM. */
     @Override
     public synchronized void handle(Signal caught) {
+        CtrlC.record(caught, false);
         if (signal != 0) {
+            CtrlC.dieIfReceived();
             Runtime.getRuntime().halt(Failure.SIGNAL + caught.getNumber());
         }
         signal = Failure.SIGNAL + caught.getNumber();

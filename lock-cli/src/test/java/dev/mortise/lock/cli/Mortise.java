@@ -61,8 +61,9 @@ final class Mortise {
             "-XX:+UseSerialGC",
             "-Xmx64m",
             "-Dsun.misc.unsafe.memory.access=allow",
-            // The jar's manifest sets this too. Without it, JDK 24 and later warn about the SQLite driver.
+            // The jar's manifest sets these too. Without the first, JDK 24 and later warn about the SQLite driver.
             "--enable-native-access=ALL-UNNAMED",
+            "--add-opens=java.base/java.lang=ALL-UNNAMED",
             // The driver unpacks its native library here, and a killed JVM does not delete it.
             "-Dorg.sqlite.tmpdir=" + NATIVE);
 

@@ -13,6 +13,8 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -114,7 +116,7 @@ class RunTest {
         byte[] expected = (String.join("\0", arguments) + "\0").getBytes(StandardCharsets.ISO_8859_1);
         Path list = Files.write(folder.resolve("list"), expected);
         Path bin = Files.createDirectory(folder.resolve("bin"));
-        Files.createSymbolicLink(bin.resolve("sh"), Path.of("/bin", shell));
+        Files.copy(Path.of("/bin", shell), bin.resolve("sh"));
         List<String> words = new ArrayList<>(List.of("xargs", "-0", "-s", "1000000", "-a", list.toString()));
         words.addAll(Mortise.words("run", "it's", "--", "printf", "%s\\0"));
         ProcessBuilder builder = Mortise.builder(processes, folder).command(words);
@@ -240,6 +242,45 @@ class RunTest {
         Processes.signal("TERM", holder.pid());
         assertThat(holder.exit()).isEqualTo(143);
         assertFree("x");
+    }
+
+    /** Ctrl-C stops a bash script after the release, unless the command handles it. No unpacked library is left. */
+    @ParameterizedTest
+    @CsvSource(
+            delimiter = '|',
+            quoteCharacter = '`',
+            value = {
+                "run x -c 'echo in; exec sleep 100' | ",
+                "run x --foreground -c 'echo in; exec sleep 100' | ",
+                "run x --slot 2026-03-01 --until-done -w 1 -c 'echo in; exec sleep 100' | ",
+                "run x -c '(while kill -0 $$; do sleep 0.05; done; sleep 3; echo in; exec sleep 100) &' | ",
+                "run x -c 'trap \"exit 130\" INT; echo in; while :; do sleep 0.05; done' | ",
+                "run x -c 'trap \"exit 41\" INT; echo in; while :; do sleep 0.05; done' | next 41",
+                "run held -c true 2>&1 | "
+            })
+    void ctrlCInAScript(String arguments, @Nullable String next) throws Exception {
+        boolean waits = arguments.contains("held");
+        Mortise holder = waits ? mortise("run", "held", "-c", "echo in; exec sleep 100") : null;
+        if (holder != null) {
+            holder.awaitOut("in");
+        }
+        List<String> words =
+                new ArrayList<>(List.of("setsid", "bash", "-c", "\"$@\" " + arguments + "; echo next $?", "x"));
+        words.addAll(Mortise.words());
+        words.add(words.size() - 1, "-Dorg.sqlite.tmpdir=" + Mortise.tmp(folder));
+        Mortise script =
+                Mortise.start(folder, Mortise.builder(processes, folder).command(words));
+        script.awaitOut(waits ? "is held by" : "in\n");
+        new ProcessBuilder("sh", "-c", "kill -s INT -- -" + script.pid())
+                .start()
+                .waitFor();
+        assertThat(script.exit()).as(script.out() + script.err()).isEqualTo(next == null ? 130 : 0);
+        assertThat(script.out().lines().filter(line -> line.startsWith("next")).findAny())
+                .isEqualTo(Optional.ofNullable(next));
+        assertFree("x");
+        if (holder != null) {
+            Processes.signal("TERM", holder.pid());
+        }
     }
 
     /** A signal that was ignored at startup stays ignored, also by the command. */
