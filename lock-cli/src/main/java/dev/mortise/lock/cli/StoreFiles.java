@@ -3,6 +3,7 @@ package dev.mortise.lock.cli;
 import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.internal.UriText;
 import java.io.IOException;
+import java.nio.channels.FileChannel;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -11,11 +12,19 @@ import java.util.List;
 import java.util.Locale;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
 
 /** Stores that are files on this machine. */
 final class StoreFiles {
     private static final Pattern SQLITE = Pattern.compile("(?is)(jdbc:sqlite:)(?!:|file:)(.+)");
     private static final Pattern RELATIVE_H2 = Pattern.compile("(?is)(jdbc:h2:(?:file:)?)(\\.\\.?/.+)");
+
+    // The bytes of a database file that SQLite's readers lock.
+    private static final long SHARED_FIRST = 0x40000002;
+    private static final long SHARED_SIZE = 510;
+
+    /** Stays open until the process exits, because closing a file drops all of the process's locks on it. */
+    private static @Nullable FileChannel reading;
 
     private StoreFiles() {}
 
@@ -92,8 +101,26 @@ final class StoreFiles {
                     "the store " + Text.quoted(file.group(2))
                             + " does not exist; check the path (mortise run creates the file)");
         }
+        if (file.matches() && !Files.isWritable(Inputs.path(file.group(2)))) {
+            keepLog(Inputs.path(file.group(2)));
+        }
         boolean creates = text.scheme().equals("jdbc:h2")
                 && !text.settings().toUpperCase(Locale.ROOT).contains("IFEXISTS");
         return creates ? text.text() + ";IFEXISTS=TRUE" : uri;
+    }
+
+    /**
+     * Takes SQLite's own read lock early. Otherwise the last writer could remove the -wal and -shm files after the
+     * backend has found them, and this reader would create them again as the wrong user.
+     */
+    private static void keepLog(Path file) {
+        try {
+            if (Files.isRegularFile(file)) {
+                reading = FileChannel.open(file);
+                reading.tryLock(SHARED_FIRST, SHARED_SIZE, true);
+            }
+        } catch (IOException e) {
+            // The backend reports a file that cannot be read.
+        }
     }
 }

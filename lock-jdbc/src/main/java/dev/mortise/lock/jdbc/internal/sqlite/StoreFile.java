@@ -119,12 +119,27 @@ public final class StoreFile {
             throw new Refusal("the type of its file system cannot be determined: " + e, "check the disk", e);
         }
         requireOneName();
+        requireHarmlessToOwner(real());
         Path mounts = Path.of("/proc/self/mountinfo");
         if (Files.exists(mounts) && isMountPoint(mounts, real())) {
             // The -wal and -shm files would be beside the mount point here, and beside the original file elsewhere.
             throw new Refusal(
                     "the file itself is a mount point (as in a container), so its -wal and -shm files are not shared",
                     "mount the folder that it is in",
+                    null);
+        }
+    }
+
+    /** SQLite would create the -wal and -shm files as this user, and a reader cannot remove them again. */
+    private static void requireHarmlessToOwner(Path real) throws SQLException {
+        if (Files.exists(real)
+                && !Files.isWritable(real)
+                && Files.isWritable(real.resolveSibling("."))
+                && !(Files.exists(Path.of(real + "-wal")) && Files.exists(Path.of(real + "-shm")))) {
+            throw new Refusal(
+                    "this user cannot write the file, and reading it while it is not in use would leave -wal and -shm"
+                            + " files that its owner cannot write",
+                    "run as its owner or as root, or give this user write access to " + real,
                     null);
         }
     }

@@ -1,0 +1,73 @@
+package dev.mortise.lock.cli;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import dev.mortise.lock.RealTime;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** A database file in a folder that all users can write, such as {@code /var/lock}. Only its owner can write the file. */
+@RealTime
+class OtherUsersTest extends CommandTest {
+    private static final int OWNER = 61001;
+    private static final int READER = 61002;
+
+    @BeforeEach
+    void share() throws Exception {
+        assumeTrue(
+                "root".equals(System.getProperty("user.name")) && Files.isExecutable(Path.of("/usr/bin/setpriv")),
+                "needs other users");
+        Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxrwxrwx"));
+    }
+
+    private Mortise as(int user, String database, String arguments) throws Exception {
+        List<String> words = new ArrayList<>(List.of(
+                "setpriv",
+                "--reuid=" + user,
+                "--regid=" + user,
+                "--clear-groups",
+                // The class path may be in root's home. This capability allows no writes.
+                "--inh-caps=+dac_read_search",
+                "--ambient-caps=+dac_read_search",
+                "--securebits=+no_setuid_fixup",
+                "sh",
+                "-c",
+                "umask 022; exec \"$@\" " + arguments,
+                "x"));
+        words.addAll(Mortise.words());
+        words.add(words.size() - 1, "-Dorg.sqlite.tmpdir=" + folder);
+        ProcessBuilder builder = Mortise.builder(processes, folder).command(words);
+        builder.environment().put("MORTISE_STORE", "jdbc:" + database + ":" + folder.resolve("locks"));
+        return Mortise.start(folder, builder);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"sqlite", "h2"})
+    void noCommandOfAReaderDisablesTheOwner(String database) throws Exception {
+        Mortise first = as(OWNER, database, "run job -- true");
+        assertThat(first.exit()).as(first.err()).isZero();
+        for (String command : List.of("status job", "list", "mark job", "break job", "prune", "run job -- true")) {
+            Mortise reader = as(READER, database, command);
+            assertThat(reader.exit()).as(command).isEqualTo(Failure.UNAVAILABLE);
+            assertThat(reader.err()).containsAnyOf("cannot write the file", "read-only");
+        }
+        Mortise next = as(OWNER, database, "run job -- true");
+        assertThat(next.exit()).as(next.err()).isZero();
+    }
+
+    @Test
+    void aReaderSeesTheHolder() throws Exception {
+        as(OWNER, "sqlite", "run job -c 'echo in; exec sleep 600'").awaitOut("in");
+        Mortise status = as(READER, "sqlite", "status job");
+        assertThat(status.exit()).as(status.err()).isZero();
+        assertThat(status.out()).contains("is held by");
+    }
+}
