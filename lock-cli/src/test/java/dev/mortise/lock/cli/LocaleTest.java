@@ -12,6 +12,7 @@ import java.util.jar.Manifest;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -56,6 +57,12 @@ class LocaleTest {
         assertThat(run.out())
                 .isEqualTo((locale.isEmpty() ? "" : locale + "\n") + "jdbc:sqlite:" + folder.toRealPath()
                         + "/caf\u00e9/\u00e9.db\n");
+    }
+
+    @Test
+    void theLauncherStartsWithAMegabyteOfArgumentsAndOneAccent() throws Exception {
+        Mortise run = shell("sh archive/bin/mortise run job -- sh -c 'echo $#' \"$e\" $(seq -f %060g 20000)");
+        assertThat(run.out()).as(run.err()).isEqualTo("20000\n");
     }
 
     @ParameterizedTest
