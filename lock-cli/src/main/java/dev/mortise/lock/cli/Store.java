@@ -60,7 +60,8 @@ final class Store {
             Text.complain("warning: " + VARIABLE
                     + " is empty, so the lock is in your local file and excludes no other machine; set or unset it");
         }
-        UriText uri = UriText.of(named == null ? "jdbc:sqlite:" + StoreFiles.defaultFile() : named);
+        boolean runs = arguments.commandSpec().name().equals("run");
+        UriText uri = UriText.of(named == null ? "jdbc:sqlite:" + StoreFiles.defaultFile(runs) : named);
         UriText inherited = uri.withoutSecrets();
         if (named != null && named.equals(System.getenv(VARIABLE))) {
             // The command line overrides the environment, whose secrets the command could read anyway.

@@ -28,8 +28,12 @@ final class StoreFiles {
 
     private StoreFiles() {}
 
-    /** Returns the default store's file in the XDG state directory, which it creates if necessary. */
-    static Path defaultFile() throws Failure {
+    /**
+     * Returns the default store's file in the XDG state directory, which it creates if necessary.
+     *
+     * @param runs false for a command that only looks, which must not take another user's store for root
+     */
+    static Path defaultFile(boolean runs) throws Failure {
         String state = Environment.variable("XDG_STATE_HOME");
         Path folder;
         // The XDG specification says to ignore a relative path.
@@ -52,7 +56,15 @@ final class StoreFiles {
                             + ", contains a ?, which is not allowed in a store's URL; choose another store"
                             + " with --store");
         }
+        Path file = folder.resolve("locks.db");
         try {
+            if (!runs && Files.notExists(file) && isRootInAnothersFolder(folder)) {
+                throw new Failure(
+                        Failure.UNAVAILABLE,
+                        "the default store " + Text.quoted(file.toString())
+                                + " does not exist, and the owner of its folder could not use one that root creates;"
+                                + " run as that user, or name a store with --store");
+            }
             if (!Files.isDirectory(folder)) {
                 Files.createDirectories(
                         folder, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
@@ -68,7 +80,16 @@ final class StoreFiles {
                             + reason + "; create it, set XDG_STATE_HOME, or choose another store with --store",
                     e);
         }
-        return folder.resolve("locks.db");
+        return file;
+    }
+
+    /** Detects {@code sudo -E}, which keeps the user's {@code HOME}. */
+    private static boolean isRootInAnothersFolder(Path folder) throws IOException {
+        Path parent = folder.getParent();
+        return parent != null && Files.notExists(folder)
+                ? isRootInAnothersFolder(parent)
+                : "root".equals(System.getProperty("user.name"))
+                        && !Files.getOwner(folder).getName().equals("root");
     }
 
     /** Makes the URI's file paths absolute, for a process in another working directory. */

@@ -64,6 +64,13 @@ class OtherUsersTest extends CommandTest {
     }
 
     @Test
+    void rootDoesNotCreateAnotherUsersDefaultStoreByLooking() throws Exception {
+        Path state = Files.setAttribute(Files.createDirectory(folder.resolve("state")), "unix:uid", OWNER);
+        assertThat(ends(Failure.UNAVAILABLE, "status", "job").err()).contains("run as that user");
+        assertThat(state).isEmptyDirectory();
+    }
+
+    @Test
     void aReaderSeesTheHolder() throws Exception {
         as(OWNER, "sqlite", "run job -c 'echo in; exec sleep 600'").awaitOut("in");
         Mortise status = as(READER, "sqlite", "status job");
