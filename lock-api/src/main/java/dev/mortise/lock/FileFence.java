@@ -1,5 +1,6 @@
 package dev.mortise.lock;
 
+import dev.mortise.lock.internal.Ids;
 import dev.mortise.lock.internal.TokenEpochs;
 import dev.mortise.lock.spi.Claim;
 import java.io.IOException;
@@ -16,7 +17,6 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.UUID;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -94,7 +94,7 @@ public final class FileFence {
         Objects.requireNonNull(content, "content");
         Path file = target();
         Path fence = fenceOf(file, token);
-        Path draft = fence.resolve(token + "." + UUID.randomUUID() + ".draft");
+        Path draft = fence.resolve(token + "." + Ids.uuid() + ".draft");
         try {
             try (FileChannel out = FileChannel.open(draft, StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE)) {
                 enter(fence, token);
@@ -156,7 +156,7 @@ public final class FileFence {
         }
         Path fence = file.resolveSibling(file.getFileName() + ".fence");
         if (!Files.isDirectory(fence)) {
-            Path draft = Files.createDirectory(file.resolveSibling(".fence-" + UUID.randomUUID()));
+            Path draft = Files.createDirectory(file.resolveSibling(".fence-" + Ids.uuid()));
             Path first = draft.resolve("1");
             try {
                 Files.createFile(first);

@@ -4,11 +4,11 @@ import dev.mortise.lock.LockListener;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.TimeSource;
 import dev.mortise.lock.internal.Backoff;
+import dev.mortise.lock.internal.Ids;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
-import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.Base64;
 import java.util.List;
@@ -27,7 +27,6 @@ import org.jspecify.annotations.Nullable;
  * Gateway} and {@link Workers}, and their results re-enter the engine as callbacks.
  */
 public final class EngineContext {
-    private static final SecureRandom RANDOM = new SecureRandom();
     private static final Base64.Encoder BASE64 = Base64.getUrlEncoder().withoutPadding();
 
     private final ApiAccess api;
@@ -237,9 +236,7 @@ public final class EngineContext {
     }
 
     public String newOwner() {
-        byte[] bits = new byte[16];
-        RANDOM.nextBytes(bits);
-        return label + "~" + BASE64.encodeToString(bits);
+        return label + "~" + BASE64.encodeToString(Ids.bytes());
     }
 
     /** Returns what is invalid about a grant, or null. */

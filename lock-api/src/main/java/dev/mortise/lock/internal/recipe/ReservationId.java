@@ -1,10 +1,10 @@
 package dev.mortise.lock.internal.recipe;
 
+import dev.mortise.lock.internal.Ids;
 import dev.mortise.lock.internal.Owners;
 import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
-import java.security.SecureRandom;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
@@ -17,16 +17,13 @@ import java.util.zip.CRC32;
  */
 public record ReservationId(String text, List<String> names) {
     private static final String VERSION = "r1.";
-    private static final SecureRandom RANDOM = new SecureRandom();
     private static final int RANDOM_BYTES = 16;
 
     /** More than 32 names of 512 bytes need. */
     private static final int LONGEST = 24_000;
 
     public static ReservationId create(List<String> names) {
-        byte[] random = new byte[RANDOM_BYTES];
-        RANDOM.nextBytes(random);
-        return of(random, names);
+        return of(Ids.bytes(), names);
     }
 
     private static ReservationId of(byte[] random, List<String> names) {

@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc.internal.table;
 
+import dev.mortise.lock.internal.Ids;
 import dev.mortise.lock.jdbc.internal.connection.SessionSource;
 import dev.mortise.lock.jdbc.internal.sql.Dialect;
 import dev.mortise.lock.jdbc.internal.sql.Pruner;
@@ -23,7 +24,6 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
-import java.util.UUID;
 
 /**
  * Strategy {@code table}: a claim is a row with an owner and an expiry by the database's clock.
@@ -83,7 +83,7 @@ public final class TableBackend implements LockBackend {
      */
     private void probeStatements() {
         String name = "mortise-probe \"'\\";
-        Claim claim = Claim.of(name, "probe~" + UUID.randomUUID(), guarantees().shortestLease());
+        Claim claim = Claim.of(name, "probe~" + Ids.uuid(), guarantees().shortestLease());
         Grant grant = claim.granted(claim.lease(), 1, 0);
         Renewal unusedRenewal = renew(List.of(grant));
         // This also reads the row.

@@ -1,13 +1,14 @@
 package dev.mortise.lock.redis.internal.connection;
 
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Ids;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HexFormat;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ThreadLocalRandom;
@@ -46,8 +47,7 @@ public final class Waiters {
     final ReentrantLock mutex = new ReentrantLock();
 
     /** This client's id in the server's queues. */
-    private final String self =
-            String.format(Locale.ROOT, "%08x", ThreadLocalRandom.current().nextInt());
+    private final String self = HexFormat.of().formatHex(Ids.bytes(), 0, 4);
 
     /** The channel on which this client receives its grants. */
     final String ownChannel;
