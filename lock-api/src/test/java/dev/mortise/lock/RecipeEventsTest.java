@@ -8,6 +8,8 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.logging.Level;
+import java.util.logging.Logger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
@@ -45,6 +47,34 @@ class RecipeEventsTest implements LockListener {
         time.advance(Duration.ZERO);
         assertThat(events).containsExactly(expected);
         events.clear();
+    }
+
+    @Test
+    void eachCallsOutcomeIsLoggedAtDebug() throws Exception {
+        Logger logger = Logger.getLogger("dev.mortise.lock");
+        Level level = logger.getLevel();
+        logger.setLevel(Level.FINE);
+        try (LogLines log = new LogLines()) {
+            rival.lock("a")
+                    .run(lease -> assertThat(client.lock("a").tryAcquire()).isEmpty());
+            for (int i = 0; i < 2; i++) {
+                rival.job("j").atMostEvery(WAIT, Duration.ZERO, lease -> {});
+                rival.once("e", WAIT).run(lease -> {});
+            }
+            time.advance(Duration.ZERO);
+            assertThat(log.containing("").stream()
+                            .map(line ->
+                                    line.replaceAll(" in .*: | after .*", " ").strip()))
+                    .contains(
+                            "FINE lock 'a' acquired",
+                            "FINE lock 'a' refused",
+                            "FINE lock 'a' released",
+                            "FINE job 'j' succeeded",
+                            "FINE job 'j' already done",
+                            "FINE work 'e' already done");
+        } finally {
+            logger.setLevel(level);
+        }
     }
 
     @Test

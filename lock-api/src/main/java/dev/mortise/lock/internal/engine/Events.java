@@ -4,20 +4,24 @@ import dev.mortise.lock.JobEvent;
 import dev.mortise.lock.LockEvent;
 import dev.mortise.lock.LockListener;
 import dev.mortise.lock.spi.Claim;
+import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayDeque;
 import java.util.HashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executor;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/** Delivers events to the listeners in order, one at a time, on a thread that no lock depends on. */
+/** Delivers events to the listeners and the debug log in order, one at a time, on a thread that no lock depends on. */
 public final class Events {
+    private static final Logger LOG = System.getLogger("dev.mortise.lock");
     private static final int MOST = 10_000;
 
     private final ApiAccess api;
@@ -26,7 +30,7 @@ public final class Events {
     private final Executor executor;
     private final Map<String, Integer> leaders = new HashMap<>();
     /** Its monitor also guards the next two fields. */
-    private final ArrayDeque<Consumer<LockListener>> queue = new ArrayDeque<>();
+    private final ArrayDeque<Runnable> queue = new ArrayDeque<>();
 
     private boolean running;
     private long dropped;
@@ -59,6 +63,17 @@ public final class Events {
             long took,
             long remaining,
             @Nullable Throwable cause) {
+        String outcome = switch (kind) {
+            case ACQUIRED -> "acquired";
+            case WAITED -> cause == null ? "refused" : "failed";
+            case RELEASED -> "released";
+            default -> null;
+        };
+        if (outcome != null && LOG.isLoggable(Level.DEBUG)) {
+            debug(() ->
+                    "lock '" + Claim.printable(name) + "' in " + store + ": " + outcome + " after " + took / 1_000_000
+                            + " ms" + (token == 0 ? "" : ", token " + token) + (cause == null ? "" : ": " + cause));
+        }
         if (!listeners.isEmpty()) {
             Duration rest = Duration.ofNanos(Math.max(0, remaining));
             LockEvent event = api.lockEvent(kind, store, name, owner, token, Duration.ofNanos(took), rest, cause);
@@ -69,6 +84,15 @@ public final class Events {
     public void job(String name, JobEvent.Kind kind, Instant time) {
         JobEvent event = api.jobEvent(kind, name, time);
         add(listener -> listener.onJob(event));
+        debug(() -> "job '" + Claim.printable(name) + "' in " + store + ": "
+                + kind.name().toLowerCase(Locale.ROOT).replace('_', ' '));
+    }
+
+    /** A slow logger may use only half of the queue, so that the listeners miss nothing. */
+    public void debug(Supplier<String> message) {
+        if (LOG.isLoggable(Level.DEBUG)) {
+            enqueue(() -> LOG.log(Level.DEBUG, message), MOST / 2);
+        }
     }
 
     /** Reports whether any of this client's candidates for the name leads, after adding {@code change} to their number. */
@@ -81,11 +105,14 @@ public final class Events {
     }
 
     private void add(Consumer<LockListener> event) {
-        if (listeners.isEmpty()) {
-            return;
+        if (!listeners.isEmpty()) {
+            enqueue(() -> listeners.forEach(listener -> run(() -> event.accept(listener))), MOST);
         }
+    }
+
+    private void enqueue(Runnable event, int limit) {
         synchronized (queue) {
-            if (queue.size() >= MOST) {
+            if (queue.size() >= limit) {
                 dropped++;
                 return;
             }
@@ -100,7 +127,7 @@ public final class Events {
 
     private void drain() {
         while (true) {
-            Consumer<LockListener> event;
+            Runnable event;
             long lost;
             synchronized (queue) {
                 event = queue.poll();
@@ -111,17 +138,20 @@ public final class Events {
                     return;
                 }
             }
-            System.Logger log = System.getLogger("dev.mortise.lock");
             if (lost > 0) {
-                log.log(Level.WARNING, lost + " events were dropped because a listener of " + store + " is too slow");
+                LOG.log(
+                        Level.WARNING,
+                        lost + " events were dropped because a listener or the debug log of " + store + " is too slow");
             }
-            for (LockListener listener : listeners) {
-                try {
-                    event.accept(listener);
-                } catch (Throwable e) {
-                    log.log(Level.WARNING, "a listener of " + store + " threw an exception", e);
-                }
-            }
+            run(event);
+        }
+    }
+
+    private void run(Runnable delivery) {
+        try {
+            delivery.run();
+        } catch (Throwable e) {
+            LOG.log(Level.WARNING, "a listener of " + store + " threw an exception", e);
         }
     }
 }
