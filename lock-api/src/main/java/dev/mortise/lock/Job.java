@@ -250,6 +250,7 @@ public final class Job {
             if (over) {
                 return new Admission(Outcome.BUSY, Optional.empty());
             }
+            engine.requireNotClosing();
             ThreadHolds.Entry own = threadHolds.get(ThreadHolds.Key.reentrant(name));
             Optional<Lease> lease = own != null
                     ? Optional.of(engine.derive(own.lease(), List.of(own.lease()), () -> true))

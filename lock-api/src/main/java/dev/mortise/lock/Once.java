@@ -104,6 +104,7 @@ public final class Once {
             if (tried.claim()
                     .filter(claim -> Owners.is(claim.owner(), Owners.State.DONE))
                     .isPresent()) {
+                context.events().debug(() -> this + ": already done");
                 return Outcome.ALREADY_DONE;
             }
             if (limit.isOver()) {
@@ -115,6 +116,7 @@ public final class Once {
     }
 
     private Inspection.Tried acquire() throws InterruptedException {
+        engine.requireNotClosing();
         Inspection.Tried tried = inspection.acquireOrFindHolder(lockName(), options);
         Optional<Holder> overdue = tried.claim().filter(this::isOverdue);
         if (overdue.isEmpty()) {

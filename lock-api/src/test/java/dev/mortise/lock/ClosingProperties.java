@@ -6,6 +6,7 @@ import static dev.mortise.lock.RecipeWorld.assertFound;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.mortise.lock.internal.Owners;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -52,6 +53,39 @@ class ClosingProperties extends VirtualTimeProperty {
     @Property(tries = 60, seed = "1")
     void workThatEndsInTimeIsRecordedAndWorkThatWasStoppedIsNot(@ForAll("seeds") long seed) {
         RECIPES.forEach(recipe -> closeAtAnyStep(seed, recipe));
+    }
+
+    @Property(tries = 40, seed = "1")
+    void threadsThatKeepCallingLeaveNothingLocked(@ForAll("seeds") long seed) {
+        List<Function<String, Work>> calls = List.of(
+                name -> (client, body) -> client.once(name, LONG).run(body),
+                name -> (client, body) -> client.job(name).untilDoneEvery(LONG, LONG, body),
+                name -> (client, body) -> client.lock(name).tryRun(LONG, body),
+                name -> (client, body) -> client.lock(name).acquire().release(),
+                name -> (client, body) -> client.permits(name, 1).tryRun(LONG, body),
+                name -> (client, body) -> client.shared(name).tryRead(LONG, body));
+        for (Function<String, Work> call : calls) {
+            try (RecipeWorld world = new RecipeWorld(seed)) {
+                int[] events = {0};
+                for (int i = 0; i < 4; i++) {
+                    world.actors.spawn(() -> assertThatThrownBy(() -> {
+                                while (true) {
+                                    call.apply("event" + events[0]++)
+                                            .run(
+                                                    world.clients.get(0),
+                                                    lease -> world.actors.sleep(world.random.nextInt(20)));
+                                }
+                            })
+                            .hasMessageContaining("closed"));
+                }
+                world.actors.advance(world.random.nextInt(100));
+                world.run(world.clients.get(0)::close);
+                assertThat(world.store.holders("", 1000).values())
+                        .as("claims that call %d has left", calls.indexOf(call))
+                        .allMatch(claim -> Owners.is(claim.owner(), Owners.State.DONE));
+            }
+        }
+        reached++;
     }
 
     @Test

@@ -4,13 +4,18 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.internal.engine.Actors;
+import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Deque;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.function.Consumer;
@@ -58,6 +63,9 @@ final class RecipeWorld implements AutoCloseable {
     /** By client: how many more sends and arrivals of requests it lives to see; negative for all. */
     private final int[] stepsLeft = new int[CLIENTS];
 
+    private boolean queues;
+    private final Map<String, Deque<Claim>> waiting = new HashMap<>();
+
     /** What a user's body throws. */
     static final class BodyFailure extends RuntimeException {
         private static final long serialVersionUID = 1;
@@ -83,6 +91,8 @@ final class RecipeWorld implements AutoCloseable {
     private LockBackend backendOf(int client) {
         return (LockBackend) Proxy.newProxyInstance(
                 getClass().getClassLoader(), new Class<?>[] {LockBackend.class}, (proxy, method, arguments) -> {
+                    // A closed backend sends nothing, not even the requests that it was about to send.
+                    cutOff[client] |= method.getName().equals("close");
                     if (LOCAL.contains(method.getName())) {
                         return method.invoke(store, arguments);
                     }
@@ -92,12 +102,38 @@ final class RecipeWorld implements AutoCloseable {
                     if (method.getName().equals("acquire")) {
                         beforeAcquire.accept(((Claim) arguments[0]).name());
                     }
-                    Object response = method.invoke(store, arguments);
+                    Object response = method.getName().equals("acquire") && queues
+                            ? acquireInOrder((Claim) arguments[0], (Duration) arguments[1])
+                            : method.invoke(store, arguments);
                     failIf(diesNow(client));
                     delay(random.nextDouble() < pauseRate ? 2 * LEASE_MILLIS : random.nextInt(4));
                     failIf(random.nextDouble() < lossRate);
                     return response;
                 });
+    }
+
+    /** Waits as a store with a queue does: a request that ends loses its place. */
+    private Attempt acquireInOrder(Claim claim, Duration patience) throws InterruptedException {
+        Deque<Claim> queue = waiting.computeIfAbsent(claim.name(), name -> new ArrayDeque<>());
+        queue.add(claim);
+        try {
+            for (long end = millis() + patience.toMillis(); ; actors.sleep(5)) {
+                Attempt attempt = claim.equals(queue.peek())
+                        ? store.acquire(claim, Duration.ZERO)
+                        : Attempt.held(Duration.ofMillis(10));
+                if (attempt.grant().isPresent() || millis() >= end) {
+                    return attempt;
+                }
+            }
+        } finally {
+            queue.remove(claim);
+        }
+    }
+
+    /** Makes acquires wait in the store, in the order of their arrival. */
+    void queueWaiters() {
+        queues = true;
+        actors.workersMayBlock = true;
     }
 
     private boolean diesNow(int client) {

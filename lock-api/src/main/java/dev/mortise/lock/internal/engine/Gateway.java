@@ -7,6 +7,7 @@ import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
@@ -58,11 +59,10 @@ public interface Gateway {
         /** Interrupts the call, unless it runs on the user's thread. Its callback still runs. */
         void interrupt();
 
-        /**
-         * Interrupts the call even on the user's thread, for a client that is closing but cannot close its backend yet.
-         */
-        default void abort() {
+        /** Interrupts the call even on the user's thread. The result completes once the engine knows of every effect. */
+        default CompletableFuture<Void> abort() {
             interrupt();
+            return CompletableFuture.completedFuture(null);
         }
     }
 
@@ -153,7 +153,9 @@ public interface Gateway {
             private final BlockingCall<Attempt> call;
             private final Callback<Attempt> done;
             private final boolean usersThread;
+            private final CompletableFuture<Void> returned = new CompletableFuture<>();
             private @Nullable Thread thread;
+            private boolean started;
             private boolean interrupted;
 
             /** Whether this class set the thread's interrupt flag, and so must clear it. */
@@ -177,6 +179,7 @@ public interface Gateway {
                             }
                         },
                         done);
+                returned.complete(null);
             }
 
             private synchronized void enter() throws InterruptedException {
@@ -184,6 +187,7 @@ public interface Gateway {
                     throw new InterruptedException();
                 }
                 thread = Thread.currentThread();
+                started = true;
             }
 
             private synchronized void leave() {
@@ -196,17 +200,18 @@ public interface Gateway {
             @Override
             public void interrupt() {
                 if (!usersThread) {
-                    abort();
+                    CompletableFuture<Void> unused = abort();
                 }
             }
 
             @Override
-            public synchronized void abort() {
+            public synchronized CompletableFuture<Void> abort() {
                 interrupted = true;
                 if (thread != null && !thread.isInterrupted()) {
                     signalled = true;
                     thread.interrupt();
                 }
+                return started ? returned : CompletableFuture.completedFuture(null);
             }
         }
     }

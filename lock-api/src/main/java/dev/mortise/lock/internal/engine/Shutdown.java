@@ -4,9 +4,11 @@ import dev.mortise.lock.Lease;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -18,6 +20,9 @@ final class Shutdown {
 
     /** Guarded by the engine's mutex. */
     private final Map<Lease, Body> bodies = new HashMap<>();
+
+    /** The callers' releases in flight. Guarded by the engine's mutex. */
+    private final Set<CompletableFuture<Boolean>> releases = new HashSet<>();
 
     /** Whether {@link #close} was called. Guarded by the engine's mutex. */
     private boolean closing;
@@ -66,6 +71,12 @@ final class Shutdown {
         }
     }
 
+    /** Requires the mutex, and so does completing the future. */
+    void awaitOnClose(CompletableFuture<Boolean> release) {
+        releases.add(release);
+        CompletableFuture<?> unused = release.whenComplete((live, failure) -> releases.remove(release));
+    }
+
     void exitBody(Lease lease) {
         context.lock();
         try {
@@ -76,7 +87,7 @@ final class Shutdown {
     }
 
     /**
-     * Lets the bodies that record a success finish. Then waits at most one call timeout for the holders, and then for
+     * Lets the bodies that record a success finish. Then waits at most one call timeout for the holders and the requests in flight, and then for
      * the releases. Does nothing if already closed.
      *
      * @param dispose closes the backend and the threads. While a holder still works it is deferred, because closing a
@@ -92,7 +103,9 @@ final class Shutdown {
                 return;
             }
             context.markClosed();
-            List<Waiter> ended = waiters.close();
+            // A request in flight may leave a claim, which only an open backend can release.
+            waiters.close().forEach(waiter -> awaited.add(waiter.abortCall()));
+            releases.forEach(release -> awaited.add(release.handle((live, failure) -> null)));
             context.alarms().clear();
             adoption.close();
             Map<Hold, List<Body>> users = new HashMap<>();
@@ -104,12 +117,7 @@ final class Shutdown {
             for (Hold hold : holds.close()) {
                 all.add(releaseWhenStopped(hold, users.getOrDefault(hold, List.of()), awaited));
             }
-            if (!allOf(all).isDone()) {
-                // Closing the backend would end their calls, but it is deferred, and may be waiting for one of these
-                // threads.
-                ended.forEach(Waiter::abortCall);
-            }
-            // A body's release or hand-over that is in flight needs the backend too.
+            // A body's hand-over that is in flight needs the backend too.
             for (Body body : bodies.values()) {
                 if (body.holds().stream().anyMatch(hold -> hold.state() != Hold.State.LOST) && !isCaller(body)) {
                     awaited.add(body.returned());

@@ -284,10 +284,8 @@ final class Waiter {
         }
     }
 
-    void abortCall() {
-        if (call != null) {
-            call.abort();
-        }
+    CompletableFuture<Void> abortCall() {
+        return call == null ? CompletableFuture.completedFuture(null) : call.abort();
     }
 
     /** Interrupts a call in progress, and undoes its claim if it does not return within the call timeout. */

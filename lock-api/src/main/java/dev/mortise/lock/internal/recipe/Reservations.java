@@ -75,6 +75,9 @@ public final class Reservations {
             throws E, InterruptedException {
         requireSupported();
         Duration length = claims.requireTime(time);
+        if (opening != null) {
+            engine.requireNotClosing();
+        }
         List<Lease> held = new ArrayList<>();
         try {
             for (String name : id.names()) {
@@ -187,6 +190,7 @@ public final class Reservations {
             throws E, InterruptedException {
         Patience patience = new Patience(context, nanos);
         while (true) {
+            engine.requireNotClosing();
             Optional<Lease> guard = patience.retrying(() -> inspection.acquireOrFindHolder(guardOf(digest), options))
                     .lease();
             if (guard.isPresent()) {

@@ -24,6 +24,9 @@ public final class Actors extends Workers {
     /** Unwinds an actor that is still waiting when the simulation ends. */
     private static final class Stopped extends Error {}
 
+    /** Whether each asynchronous call runs as an actor, so that it can wait in the store. */
+    public boolean workersMayBlock;
+
     private final VirtualTime time;
     private final Workers events;
     private final List<Actor> actors = new ArrayList<>();
@@ -195,7 +198,7 @@ public final class Actors extends Workers {
 
     @Override
     public Executor waiting() {
-        return events.waiting();
+        return workersMayBlock ? task -> spawn(task::run) : events.waiting();
     }
 
     @Override
