@@ -7,6 +7,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.IntSummaryStatistics;
 import java.util.List;
 import java.util.stream.StreamSupport;
 import net.jqwik.api.ForAll;
@@ -102,6 +104,66 @@ class GateProperties extends VirtualTimeProperty {
                 });
             }
             world.finish();
+        }
+    }
+
+    @Property(tries = 8, seed = "1")
+    void clientsGetEqualTurnsAlsoBesideAnOlderRelease(@ForAll("seeds") long seed) {
+        try (RecipeWorld world = new RecipeWorld(seed, LONG_LEASE_MILLIS)) {
+            world.queueWaiters();
+            int older = world.random.nextInt(CLIENTS);
+            int[] turns = new int[CLIENTS];
+            for (int i = 0; i < CLIENTS; i++) {
+                int index = i;
+                LockClient client = world.clients.get(i);
+                world.actors.spawn(() -> {
+                    while (true) {
+                        try (Lease permit = index < older
+                                ? waitWithoutSlices(client)
+                                : client.permits("p", 1).acquire()) {
+                            turns[index]++;
+                            world.actors.sleep(300 + world.random.nextInt(100));
+                        }
+                    }
+                });
+            }
+            world.actors.advance(20_000);
+            IntSummaryStatistics all = Arrays.stream(turns).summaryStatistics();
+            assertThat(all.getMin())
+                    .as("of %s", Arrays.toString(turns))
+                    .isPositive()
+                    .isGreaterThanOrEqualTo(all.getMax() - 2);
+            reached++;
+        }
+    }
+
+    /** The steps of release 92c31e61, whose waiters never leave the queue of {@code #next}. */
+    private static Lease waitWithoutSlices(LockClient client) throws InterruptedException {
+        try (Lease gate =
+                        client.lock("p#next").call(next -> client.lock("p#gate").acquire());
+                Lease flag = client.lock("p#wait").acquire()) {
+            return client.lock("p#permit-0").acquire();
+        }
+    }
+
+    @Property(tries = 2, seed = "1")
+    void aDroppedReadLeaseEndsAlthoughAnotherReaderOfItsClientWaits(@ForAll("seeds") long seed) {
+        try (RecipeWorld world = new RecipeWorld(seed)) {
+            SharedLock lock = world.clients.get(0).shared("s");
+            List<Lease> dropped = new ArrayList<>();
+            world.run(() -> dropped.add(lock.tryAcquireRead(Duration.ZERO).orElseThrow()));
+            List<String> order = new ArrayList<>();
+            world.actors.spawn(() -> world.anyClient().shared("s").write(lease -> order.add("write")));
+            world.actors.advance(500);
+            world.actors.spawn(() -> lock.read(lease -> order.add("read")));
+            world.actors.advance(500);
+            dropped.clear();
+            for (int i = 0; i < 20 && order.size() < 2; i++) {
+                System.gc();
+                world.actors.advance(RecipeWorld.LEASE_MILLIS);
+            }
+            assertThat(order).containsExactly("write", "read");
+            reached++;
         }
     }
 

@@ -11,7 +11,9 @@ import dev.mortise.lock.internal.engine.EngineContext;
 import dev.mortise.lock.internal.engine.LeaseOptions;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Serves the callers of {@link Permits} or a {@link SharedLock} that must wait, one at a time, so that none starves.
@@ -90,20 +92,44 @@ public final class Gate {
         }
     }
 
-    /** A wait for the gate, which keeps {@code #next} between its slices. */
+    /** A wait for the gate. Between its slices it keeps {@code #next}, or its place in that lock's queue. */
     private final class Approach implements AutoCloseable {
         private Optional<Lease> next = Optional.empty();
+        private @Nullable CompletableFuture<Optional<Lease>> waiting;
 
-        Optional<Lease> enter(long nanos) throws InterruptedException {
+        /** Each slice has its own, so that a long wait accumulates no callbacks. */
+        private volatile CompletableFuture<Void> woken = new CompletableFuture<>();
+
+        Optional<Lease> enter(long nanos, boolean sliced) throws InterruptedException {
             Patience slice = new Patience(context, nanos);
             if (next.filter(Lease::isHeld).isEmpty()) {
-                next = engine.acquire(prefix + "#next", options, true, nanos);
+                next = sliced ? awaitNext(nanos) : engine.acquire(prefix + "#next", options, true, nanos);
             }
             return next.isEmpty() ? next : engine.acquire(name, options, true, slice.left());
         }
 
+        private Optional<Lease> awaitNext(long nanos) throws InterruptedException {
+            woken = new CompletableFuture<>();
+            if (waiting == null) {
+                waiting = engine.acquireAsync(prefix + "#next", options, Nanos.FOREVER);
+                CompletableFuture<?> unused = waiting.whenComplete((lease, failure) -> woken.complete(null));
+            }
+            CompletableFuture<Optional<Lease>> wait = waiting;
+            if (!wait.isDone()) {
+                context.await(woken, nanos);
+            }
+            if (!wait.isDone()) {
+                return Optional.empty();
+            }
+            waiting = null;
+            return EngineContext.result(wait);
+        }
+
         @Override
         public void close() {
+            if (waiting != null && !waiting.complete(Optional.empty()) && !waiting.isCompletedExceptionally()) {
+                next = waiting.join();
+            }
             next.ifPresent(Lease::close);
         }
     }
@@ -170,8 +196,8 @@ public final class Gate {
                 if (!behind) {
                     // An unsliced wait retries by itself.
                     Optional<Lease> gate = kind.polls()
-                            ? patience.retrying(() -> approach.enter(nextWait(patience, limit, true, slices)))
-                            : approach.enter(nextWait(patience, limit, false, slices));
+                            ? patience.retrying(() -> approach.enter(nextWait(patience, limit, true, slices), true))
+                            : approach.enter(nextWait(patience, limit, false, slices), false);
                     if (gate.isPresent()) {
                         approach.close();
                         return new Passage(gate.get()).run(action);

@@ -23,7 +23,7 @@ public final class ReadPermits {
     /** How often the readers of an open permit check for a writer that could not announce itself. */
     private static final long CHECK_INTERVAL = TimeUnit.SECONDS.toNanos(1);
 
-    /** Only the readers refer to a room strongly, so that the client releases a permit whose readers are all leaked. */
+    /** Only its callers and readers refer to a room strongly, so that leaked readers leave nothing here. */
     private final Map<String, WeakReference<Room>> rooms = new HashMap<>();
 
     private final Engine engine;
@@ -66,7 +66,13 @@ public final class ReadPermits {
     public final class Room {
         private final String name;
         private int entering;
-        private @Nullable Shared current;
+
+        /** Weak, so that the client releases a permit whose readers are all leaked, even while another one waits. */
+        private WeakReference<@Nullable Shared> current = new WeakReference<>(null);
+
+        /** Keeps the current permit while it has no reader. */
+        @SuppressWarnings("UnusedVariable") // It is only a strong reference.
+        private @Nullable Shared idle;
 
         private Room(String name) {
             this.name = name;
@@ -77,7 +83,7 @@ public final class ReadPermits {
             Shared shared;
             boolean check;
             synchronized (ReadPermits.this) {
-                shared = current;
+                shared = current.get();
                 if (shared == null || shared.opener == null) {
                     return Optional.empty();
                 }
@@ -107,7 +113,7 @@ public final class ReadPermits {
         /** Joins this client's permit, if it has one, and opens it. Throws if the gate is lost. */
         public Optional<Lease> reopen(Lease gate) {
             synchronized (ReadPermits.this) {
-                Shared shared = current;
+                Shared shared = current.get();
                 if (shared == null || !shared.permit.isHeld()) {
                     return Optional.empty();
                 }
@@ -130,8 +136,8 @@ public final class ReadPermits {
             Shared former;
             Lease reader;
             synchronized (ReadPermits.this) {
-                former = current;
-                current = shared;
+                former = current.get();
+                current = new WeakReference<>(shared);
                 reader = open ? open(gate, shared) : addReader(gate, shared);
             }
             Optional.ofNullable(former).flatMap(this::removeIfUnused).ifPresent(Lease::close);
@@ -142,7 +148,7 @@ public final class ReadPermits {
             Shared shared;
             synchronized (ReadPermits.this) {
                 entering--;
-                shared = current;
+                shared = current.get();
                 forgetIfEmpty();
             }
             Optional.ofNullable(shared).flatMap(this::removeIfUnused).ifPresent(Lease::close);
@@ -156,6 +162,7 @@ public final class ReadPermits {
 
         private Lease addReader(Lease gate, Shared shared) {
             shared.readers++;
+            idle = null;
             return engine.derive(gate, List.of(shared.permit), () -> {
                 Optional<Lease> unused;
                 synchronized (ReadPermits.this) {
@@ -169,15 +176,17 @@ public final class ReadPermits {
         /** Returns the permit if the caller must release it. */
         private Optional<Lease> removeIfUnused(Shared shared) {
             synchronized (ReadPermits.this) {
-                if (shared.removed
-                        || shared.readers > 0
-                        || (shared == current && shared.opener != null && entering > 0)) {
+                if (shared.removed || shared.readers > 0) {
+                    return Optional.empty();
+                }
+                if (current.refersTo(shared) && shared.opener != null && entering > 0) {
+                    idle = shared;
                     return Optional.empty();
                 }
                 shared.removed = true;
                 shared.opener = null;
-                if (shared == current) {
-                    current = null;
+                if (current.refersTo(shared)) {
+                    current.clear();
                     forgetIfEmpty();
                 }
                 return Optional.of(shared.permit);
@@ -185,7 +194,7 @@ public final class ReadPermits {
         }
 
         private void forgetIfEmpty() {
-            if (entering == 0 && current == null) {
+            if (entering == 0 && current.refersTo(null)) {
                 rooms.remove(name);
             }
         }
