@@ -59,7 +59,8 @@ final class SharedLease {
     /** Records the response to a keep-alive. Returns null if the lease was not found. */
     synchronized @Nullable KeepAlive answered(long sent, Ttl response) {
         gone = response.seconds() <= 0;
-        if (gone) {
+        // A gRPC proxy that could not renew the lease responds with its remaining time.
+        if (gone || response.seconds() < seconds) {
             return null;
         }
         KeepAlive keepAlive = new KeepAlive(sent, response.term());

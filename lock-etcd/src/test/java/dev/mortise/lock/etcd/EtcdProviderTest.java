@@ -36,6 +36,7 @@ class EtcdProviderTest {
     void badUrisAreRejectedBeforeAnyIo() {
         assertBad("etcd://", "host", "etcd://host:2379");
         assertBad("etcd://a/x", "path", "prefix");
+        assertBad("etcd://u:hunter2@a,my_etcd", "my_etcd", "IP address");
         assertBad("etcd://a?prefix=a%7Bb", "prefix");
         assertBad("etcd://a?prefix=", "prefix");
         assertBad("etcd://a?prefix=x%2F", "prefix");

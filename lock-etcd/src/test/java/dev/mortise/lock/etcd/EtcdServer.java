@@ -121,7 +121,7 @@ public final class EtcdServer implements AutoCloseable {
     }
 
     /** The program in the directory that {@code MORTISE_TEST_ETCD} names, or else on the path. */
-    private static String program(String name) {
+    static String program(String name) {
         String setting = System.getenv().getOrDefault("MORTISE_TEST_ETCD", "");
         if (setting.isEmpty()) {
             return name;

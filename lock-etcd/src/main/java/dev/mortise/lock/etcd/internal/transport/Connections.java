@@ -23,6 +23,8 @@ import io.netty.handler.ssl.SslContext;
 import io.netty.handler.ssl.SslContextBuilder;
 import io.netty.handler.ssl.SslProvider;
 import io.netty.util.concurrent.DefaultThreadFactory;
+import java.net.URI;
+import java.net.URISyntaxException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -59,6 +61,15 @@ public final class Connections {
     record Server(String shown, ManagedChannel channel) {}
 
     public record Address(String host, int port) {
+        public Address {
+            try {
+                URI unused = new URI(null, null, host, port, null, null, null);
+            } catch (URISyntaxException e) {
+                throw new IllegalArgumentException("etcd's client cannot use the host name '" + host
+                        + "': use its IP address, or an alias with only letters, digits and hyphens");
+            }
+        }
+
         @Override
         public String toString() {
             return (host.indexOf(':') >= 0 ? "[" + host + "]" : host) + ":" + port;
@@ -152,7 +163,7 @@ public final class Connections {
         Sent sent = new Sent();
         CompletableFuture<R> response = new CompletableFuture<>();
         ClientCall<Q, R> call = open(server, method, CallOptions.DEFAULT.withStreamTracerFactory(sent), token);
-        ClientCalls.asyncUnaryCall(call, request, new StreamObserver<>() {
+        StreamObserver<R> responses = new StreamObserver<>() {
             @Override
             public void onNext(R value) {
                 response.complete(value);
@@ -171,10 +182,19 @@ public final class Connections {
                             .asException());
                 }
             }
-        });
+        };
+        // etcd's gRPC proxy ends a stream without a response when the client has finished sending.
+        boolean stream = !method.getType().clientSendsOneMessage();
+        if (stream) {
+            ClientCalls.asyncBidiStreamingCall(call, responses).onNext(request);
+        } else {
+            ClientCalls.asyncUnaryCall(call, request, responses);
+        }
         Future<?> unused = response.whenComplete((value, failure) -> {
             if (response.isCancelled() && !closed) {
                 call.cancel("no longer needed", null);
+            } else if (stream && failure == null) {
+                call.halfClose();
             }
         });
         return response;
