@@ -13,7 +13,11 @@ import io.micrometer.core.instrument.TimeGauge;
 import io.micrometer.core.instrument.Timer;
 import io.micrometer.core.instrument.binder.MeterBinder;
 import io.micrometer.core.instrument.composite.CompositeMeterRegistry;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
@@ -23,6 +27,7 @@ import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
+import java.util.stream.Stream;
 
 /**
  * Records the events of one client as meters. Thread-safe.
@@ -37,6 +42,7 @@ import java.util.function.Function;
  *   <li>{@code mortise.lock.wait}: a timer of acquires, with the tag {@code outcome}: acquired, busy or error
  *   <li>{@code mortise.lock.hold}: a timer of leases, however they ended
  *   <li>{@code mortise.lock.held}: a gauge of the leases that are held
+ *   <li>{@code mortise.lock.held.oldest}: a gauge of the age of the oldest of them, except those of elections
  *   <li>{@code mortise.lock.losses}, {@code mortise.lock.renewal.failures} and {@code mortise.store.errors}: counters
  *   <li>{@code mortise.job.calls}: a counter with the tags {@code name} and {@code outcome}
  *   <li>{@code mortise.job.last.success}: a gauge of the epoch time at which a job last succeeded here
@@ -62,8 +68,8 @@ public final class LockMetrics implements LockListener, MeterBinder {
     private final Set<String> jobGroups = new ConcurrentSkipListSet<>();
 
     private final Map<String, AtomicLong> leaders = new ConcurrentHashMap<>();
-    /** The number of leases by name and token. A reader that was the writer has the writer's token. */
-    private final Map<Map.Entry<String, Long>, Integer> held = new ConcurrentHashMap<>();
+    /** When each lease was acquired, by name and token, which readers share. The lists are immutable. */
+    private final Map<Map.Entry<String, Long>, List<Long>> held = new ConcurrentHashMap<>();
 
     /** Creates meters without tags for lock names, whose number is usually unbounded. */
     public LockMetrics() {
@@ -76,7 +82,7 @@ public final class LockMetrics implements LockListener, MeterBinder {
     }
 
     /**
-     * Meters with further tags for each lock name, except on the gauge.
+     * Meters with further tags for each lock name, except on the gauges.
      *
      * @param nameTags must return the same keys for all names, and few different values
      */
@@ -100,9 +106,14 @@ public final class LockMetrics implements LockListener, MeterBinder {
                             "mortise.lock.held",
                             held,
                             leases -> leases.values().stream()
-                                    .mapToInt(count -> count)
+                                    .mapToInt(List::size)
                                     .sum())
                     .description("Leases that this client holds")
+                    .tags(commonTags)
+                    .register(registry);
+            TimeGauge.builder("mortise.lock.held.oldest", this, TimeUnit.NANOSECONDS, LockMetrics::oldestAge)
+                    .description(
+                            "Age of the oldest lease that this client holds, except as a leader; 0 if there is none")
                     .tags(commonTags)
                     .register(registry);
             if (!hasNameTags) {
@@ -146,7 +157,11 @@ public final class LockMetrics implements LockListener, MeterBinder {
         switch (event.kind()) {
             case ACQUIRED -> {
                 of.acquired.record(event.took());
-                held.merge(key(event), 1, Integer::sum);
+                held.merge(
+                        key(event),
+                        List.of(System.nanoTime()),
+                        (older, one) ->
+                                Stream.concat(older.stream(), one.stream()).toList());
             }
             case WAITED -> (storeError ? of.failed : of.busy).record(event.took());
             case UNCERTAIN -> of.renewalFailures.increment();
@@ -209,13 +224,26 @@ public final class LockMetrics implements LockListener, MeterBinder {
         return leading;
     }
 
+    private long oldestAge() {
+        long now = System.nanoTime();
+        return held.entrySet().stream()
+                .filter(leases -> !leaders.containsKey(leases.getKey().getKey()))
+                .mapToLong(leases -> now - leases.getValue().get(0))
+                .reduce(0, Math::max);
+    }
+
     private static Map.Entry<String, Long> key(LockEvent event) {
         return Map.entry(event.name(), event.token().orElse(0));
     }
 
     private void ended(LockEvent event, Meters of) {
         boolean wasHeld = held.containsKey(key(event));
-        held.computeIfPresent(key(event), (key, count) -> count == 1 ? null : count - 1);
+        long start = System.nanoTime() - event.took().toNanos();
+        held.computeIfPresent(key(event), (key, starts) -> {
+            List<Long> rest = new ArrayList<>(starts);
+            rest.remove(Collections.min(starts, Comparator.comparingLong(each -> Math.abs(each - start))));
+            return rest.isEmpty() ? null : rest;
+        });
         // UNRELEASED repeats for each retry, and also reports claims that never became a lease.
         if (wasHeld || event.kind() != LockEvent.Kind.UNRELEASED) {
             of.hold.record(event.took());

@@ -20,7 +20,9 @@ import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 import org.junit.jupiter.api.Test;
 
 class LockMetricsTest {
@@ -75,6 +77,31 @@ class LockMetricsTest {
         assertThat(held()).isZero();
         assertThat(registry.getMeters())
                 .noneMatch(meter -> meter.getId().toString().contains("order"));
+    }
+
+    @Test
+    void theOldestHoldsAgeFollowsTheRunningHoldsButNotALeader() throws Exception {
+        LockMetrics metrics = new LockMetrics();
+        metrics.bindTo(registry);
+        Supplier<Double> age =
+                () -> registry.get("mortise.lock.held.oldest").timeGauge().value(TimeUnit.MILLISECONDS);
+        try (LockClient locks = LockClient.builder(new InMemoryBackend())
+                        .listener(metrics)
+                        .build();
+                Election election = locks.lock("leader").elect(term -> new CountDownLatch(1).await())) {
+            await().until(() ->
+                    registry.find("mortise.leader").gauges().stream().anyMatch(gauge -> gauge.value() == 1));
+            assertThat(age.get()).isZero();
+            Lease stuck = locks.shared("s").tryAcquireRead(Duration.ZERO).orElseThrow();
+            await().until(() -> age.get() > 300);
+            long start = System.nanoTime();
+            try (Lease young = locks.shared("s").tryAcquireRead(Duration.ZERO).orElseThrow()) {
+                assertThat(age.get()).isGreaterThan(300);
+                stuck.close();
+                await().until(() -> age.get() * 1e6 < System.nanoTime() - start && age.get() > 0);
+            }
+            await().until(() -> age.get() == 0);
+        }
     }
 
     @Test
