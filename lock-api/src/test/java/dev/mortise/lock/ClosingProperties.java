@@ -88,6 +88,21 @@ class ClosingProperties extends VirtualTimeProperty {
         reached++;
     }
 
+    @Property(tries = 20, seed = "1")
+    void aCancelledAcquireLeavesNothingLocked(@ForAll("seeds") long seed) {
+        try (RecipeWorld world = new RecipeWorld(seed)) {
+            world.queueWaiters();
+            world.run(() -> {
+                var wait = world.clients.get(0).lock("a").tryAcquireAsync(LONG);
+                world.actors.sleep(world.random.nextInt((int) REQUEST_MILLIS));
+                wait.cancel(true);
+                world.clients.get(0).close();
+            });
+            assertThat(world.store.holders("", 9)).isEmpty();
+            reached++;
+        }
+    }
+
     @Test
     void aWrongVariantIsFound() {
         assertFound(

@@ -57,9 +57,10 @@ class RecipeEventsTest implements LockListener {
         try (LogLines log = new LogLines()) {
             rival.lock("a")
                     .run(lease -> assertThat(client.lock("a").tryAcquire()).isEmpty());
-            for (int i = 0; i < 2; i++) {
-                rival.job("j").atMostEvery(WAIT, Duration.ZERO, lease -> {});
-                rival.once("e", WAIT).run(lease -> {});
+            for (Outcome outcome : List.of(Outcome.RAN, Outcome.ALREADY_DONE)) {
+                assertThat(rival.job("j").atMostEvery(WAIT, Duration.ZERO, lease -> {}))
+                        .isEqualTo(outcome);
+                assertThat(rival.once("e", WAIT).run(lease -> {})).isEqualTo(outcome);
             }
             time.advance(Duration.ZERO);
             assertThat(log.containing("").stream()

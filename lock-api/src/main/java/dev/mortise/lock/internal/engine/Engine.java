@@ -162,7 +162,7 @@ public final class Engine {
         try {
             if (held && hold.isActive()) {
                 holds.end(hold, Hold.State.RELEASED);
-                shutdown.awaitOnClose(done);
+                shutdown.awaitOnClose(hold, done);
                 Waiter next = waiters.next(hold.claim().name());
                 long now = context.now();
                 if (next != null && next.mayTakeTurnAfter(hold, now)) {

@@ -4,11 +4,9 @@ import dev.mortise.lock.Lease;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -22,7 +20,7 @@ final class Shutdown {
     private final Map<Lease, Body> bodies = new HashMap<>();
 
     /** The callers' releases in flight. Guarded by the engine's mutex. */
-    private final Set<CompletableFuture<Boolean>> releases = new HashSet<>();
+    private final Map<Hold, CompletableFuture<Boolean>> releases = new HashMap<>();
 
     /** Whether {@link #close} was called. Guarded by the engine's mutex. */
     private boolean closing;
@@ -72,9 +70,9 @@ final class Shutdown {
     }
 
     /** Requires the mutex, and so does completing the future. */
-    void awaitOnClose(CompletableFuture<Boolean> release) {
-        releases.add(release);
-        CompletableFuture<?> unused = release.whenComplete((live, failure) -> releases.remove(release));
+    void awaitOnClose(Hold hold, CompletableFuture<Boolean> release) {
+        releases.put(hold, release);
+        CompletableFuture<?> unused = release.whenComplete((live, failure) -> releases.remove(hold));
     }
 
     void exitBody(Lease lease) {
@@ -105,7 +103,7 @@ final class Shutdown {
             context.markClosed();
             // A request in flight may leave a claim, which only an open backend can release.
             waiters.close().forEach(waiter -> awaited.add(waiter.abortCall()));
-            releases.forEach(release -> awaited.add(release.handle((live, failure) -> null)));
+            releases.values().forEach(release -> awaited.add(release.handle((live, failure) -> null)));
             context.alarms().clear();
             adoption.close();
             Map<Hold, List<Body>> users = new HashMap<>();

@@ -288,8 +288,11 @@ final class Waiter {
         return call == null ? CompletableFuture.completedFuture(null) : call.abort();
     }
 
-    /** Interrupts a call in progress, and undoes its claim if it does not return within the call timeout. */
-    void abandonCall(Undos undos) {
+    /**
+     * Interrupts a call in progress, and undoes its claim if it does not return within the call timeout. Returns whether
+     * that call is this waiter's own.
+     */
+    boolean abandonCall(Undos undos) {
         Claim sent = claim;
         // A thread that runs its own calls gets here only if its call has not begun, and never will.
         if (state == State.CALLING && (!runsOwnCalls() || !sendsItself) && sent != null) {
@@ -298,7 +301,9 @@ final class Waiter {
                 undos.add(sent, 0, true);
                 freeSlot();
             });
+            return sendsItself;
         }
+        return false;
     }
 
     /**

@@ -35,6 +35,10 @@ final class Waiters {
 
     private final Map<String, LinkedHashSet<Waiter>> queues = new HashMap<>();
     private final Set<Waiter> unqueued = new HashSet<>();
+
+    /** Those whose caller has left while their request is in flight. */
+    private final Set<Waiter> abandoned = new HashSet<>();
+
     private long numbers;
 
     /** When the store last responded to an acquire. */
@@ -342,6 +346,7 @@ final class Waiters {
         context.lock();
         try {
             waiter.callReturned();
+            abandoned.remove(waiter);
             if (waiter.state() == Waiter.State.CALLING) {
                 waiter.cancelAlarm();
             }
@@ -486,7 +491,9 @@ final class Waiters {
             if (waiter.state() == Waiter.State.DONE) {
                 return;
             }
-            waiter.abandonCall(undos);
+            if (waiter.abandonCall(undos)) {
+                abandoned.add(waiter);
+            }
             finish(waiter, Optional.empty(), null);
         } finally {
             context.unlock();
@@ -527,6 +534,7 @@ final class Waiters {
     List<Waiter> close() {
         List<Waiter> all = new ArrayList<>(unqueued);
         queues.values().forEach(all::addAll);
+        all.addAll(abandoned);
         for (Waiter waiter : all) {
             waiter.interruptCall();
             finish(waiter, Optional.empty(), context.closedException());

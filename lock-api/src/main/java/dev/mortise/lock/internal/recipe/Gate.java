@@ -103,7 +103,9 @@ public final class Gate {
         Optional<Lease> enter(long nanos, boolean sliced) throws InterruptedException {
             Patience slice = new Patience(context, nanos);
             if (next.filter(Lease::isHeld).isEmpty()) {
-                next = sliced ? awaitNext(nanos) : engine.acquire(prefix + "#next", options, true, nanos);
+                // Cancelling a wait can cost a connection, so the first, short slices end by themselves.
+                boolean keepsPlace = sliced && (waiting != null || nanos >= LONGEST_SLICE / 2);
+                next = keepsPlace ? awaitNext(nanos) : engine.acquire(prefix + "#next", options, true, nanos);
             }
             return next.isEmpty() ? next : engine.acquire(name, options, true, slice.left());
         }
