@@ -234,6 +234,7 @@ final class Run implements LockListener, SignalHandler, Runnable {
         long start = System.nanoTime();
         try {
             overdue = !awaitEnd(running);
+            lingering = !overdue;
             if (!overdue && !foreground) {
                 complete = awaitChildren(guardian, running, limits.maxHold().minusNanos(System.nanoTime() - start));
             }
@@ -265,7 +266,6 @@ final class Run implements LockListener, SignalHandler, Runnable {
      * false if some are left to be ended, unless that is what the user's {@code --linger} asks for.
      */
     private boolean awaitChildren(Guardian guardian, Command running, Duration holdLeft) throws InterruptedException {
-        lingering = true;
         if (stopRequested) {
             return false;
         }

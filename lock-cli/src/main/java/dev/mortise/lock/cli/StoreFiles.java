@@ -86,10 +86,10 @@ final class StoreFiles {
     /** Detects {@code sudo -E}, which keeps the user's {@code HOME}. */
     private static boolean isRootInAnothersFolder(Path folder) throws IOException {
         Path parent = folder.getParent();
-        return parent != null && Files.notExists(folder)
+        return (parent != null && Files.notExists(folder))
                 ? isRootInAnothersFolder(parent)
-                : "root".equals(System.getProperty("user.name"))
-                        && !Files.getOwner(folder).getName().equals("root");
+                : ("root".equals(System.getProperty("user.name"))
+                        && !Files.getOwner(folder).getName().equals("root"));
     }
 
     /** Makes the URI's file paths absolute, for a process in another working directory. */
