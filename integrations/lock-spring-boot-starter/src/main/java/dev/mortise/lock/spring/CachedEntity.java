@@ -56,14 +56,23 @@ final class CachedEntity {
                 .filter(i -> !persister.getPropertyNames()[i].matches("_.*Backref|_identifierMapper"));
     }
 
-    /** Whether this transaction has certainly written the column. An insert also fills those that it leaves out. */
+    /** Whether this transaction has written the column. It may have inserted the row, and so filled an empty one. */
     boolean wrote(int property) {
         boolean wholeRow =
                 !persister.getEntityMetamodel().isDynamicUpdate() && persister.getPropertySpaces().length == 1;
-        boolean filled = loaded[property] == null && !persister.getPropertyInsertability()[property];
         return entry.getLockMode() == LockMode.WRITE
                 && !(types[property] instanceof OneToOneType)
-                && (persister.getPropertyUpdateability()[property] ? wholeRow : filled);
+                && (persister.getPropertyUpdateability()[property]
+                        ? wholeRow
+                        : loaded[property] == null && !persister.getPropertyInsertability()[property]);
+    }
+
+    /** A database may normalize a text or a time, but an amount or an empty column was changed by a statement. */
+    boolean ignoreOwnWrites(boolean all) {
+        return newValues
+                .keySet()
+                .removeIf(i -> wrote(i)
+                        && (all || loaded[i] instanceof Float || !(loaded[i] == null || loaded[i] instanceof Number)));
     }
 
     boolean hasChanged() {
@@ -154,7 +163,9 @@ final class CachedEntity {
             loaded[property] = types[property].deepCopy(value, session.getFactory());
         });
         if (hasNewVersion() && entry.getLoadedState() != null) {
+            LockMode before = entry.getLockMode();
             entry.postUpdate(entity, loaded, Objects.requireNonNull(newValues.get(versionIndex())));
+            entry.setLockMode(before);
         }
     }
 

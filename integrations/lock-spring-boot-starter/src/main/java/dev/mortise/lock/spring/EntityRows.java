@@ -110,19 +110,17 @@ final class EntityRows {
         Map<EntityKey, List<Object[]>> rows = query(select.toString(), joins.toString(), entities);
         for (CachedEntity entity : entities) {
             List<Object[]> row = rows.get(entity.entry.getEntityKey());
-            List<Integer> unwritten =
-                    columns.stream().filter(i -> !entity.wrote(i)).toList();
             if (row == null) {
                 // A filter or a restriction can hide a row. It counts as deleted if it has also changed.
                 Object[] hidden = persister.getDatabaseSnapshot(entity.entry.getId(), session);
                 entity.deleted = hidden == null
-                        || unwritten.stream()
-                                .filter(i -> types[i] instanceof BasicType<?>
-                                        && persister.getPropertyUpdateability()[i])
+                        || columns.stream()
+                                .filter(i -> types[i] instanceof BasicType<?> && !entity.wrote(i))
+                                .filter(i -> persister.getPropertyUpdateability()[i])
                                 .anyMatch(i -> !isSame(types[i], entity.loaded[i], hidden[i]));
                 continue;
             }
-            for (int i : unwritten) {
+            for (int i : columns) {
                 Object value = row.get(0)[columns.indexOf(i) + 1];
                 if (types[i] instanceof EntityType to) {
                     compareReference(entity, i, to, value);
@@ -147,7 +145,9 @@ final class EntityRows {
                 id = target.getDatabaseSnapshot(old, session) == null ? null : old;
             }
         }
-        if (old == null || id == null ? old != id : !target.getIdentifierType().isEqual(old, id, factory)) {
+        if ((old == null || id == null)
+                ? old != id
+                : !target.getIdentifierType().isEqual(old, id, factory)) {
             // A reference is a proxy, and the application may expect a loaded entity.
             EntityManager manager = session;
             Object now = id == null ? null : manager.find(target.getMappedClass(), id);
@@ -163,11 +163,11 @@ final class EntityRows {
         Object id = factory.getPersistenceUnitUtil().getIdentifier(entity);
         var context = session.getPersistenceContext();
         var holder = context.getEntityHolder(session.generateEntityKey(id, type.getAssociatedEntityPersister(factory)));
-        var entry = holder == null ? null : context.getEntry(holder.getEntity());
+        var entry = holder == null || holder.getEntity() == null ? null : context.getEntry(holder.getEntity());
         return holder == null || (entry != null && entry.getLockMode() == LockMode.WRITE);
     }
 
-    /** The column may have rounded a number or a time that this session wrote. */
+    /** The column may have rounded or padded a value that this session wrote. */
     private boolean isSame(Type type, @Nullable Object loaded, @Nullable Object stored) {
         return type.isEqual(loaded, stored, factory)
                 || (type instanceof CompositeType parts
@@ -179,9 +179,12 @@ final class EntityRows {
                         : isRounded(loaded, stored));
     }
 
+    @SuppressWarnings("JavaUtilDate") // Entities may use it.
     private static boolean isRounded(@Nullable Object loaded, @Nullable Object stored) {
         if (loaded instanceof Date exact && stored instanceof Date rounded) {
             return isRounded(Instant.ofEpochMilli(exact.getTime()), Instant.ofEpochMilli(rounded.getTime()));
+        } else if (loaded instanceof String text && stored instanceof String padded) {
+            return text.equals(padded.stripTrailing());
         } else if (loaded instanceof Temporal exact
                 && stored instanceof Temporal rounded
                 && rounded.isSupported(ChronoField.NANO_OF_SECOND)) {
@@ -218,7 +221,7 @@ final class EntityRows {
             boolean same = before.size() == now.size();
             for (Object[] row : now) {
                 same = same
-                        && (isMap && stored instanceof Map<?, ?> map
+                        && ((isMap && stored instanceof Map<?, ?> map)
                                 ? isSame(element, map.get(row[2]), row[1])
                                 : remove(element, isList ? before.subList(0, 1) : before, row[1]));
             }

@@ -19,6 +19,7 @@ import org.springframework.beans.factory.annotation.BeanFactoryAnnotationUtils;
 import org.springframework.core.env.Environment;
 import org.springframework.dao.CannotAcquireLockException;
 import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.ConnectionHolder;
 import org.springframework.transaction.CannotCreateTransactionException;
 import org.springframework.transaction.IllegalTransactionStateException;
 import org.springframework.transaction.TransactionManager;
@@ -110,7 +111,7 @@ final class Fences {
         Map<Row, Object> locked = LOCKED_ROWS.get();
         List<Row> rows =
                 leases.stream().map(lease -> new Row(database, lease.name())).toList();
-        if (rows.stream().anyMatch(row -> !transaction.equals(locked.getOrDefault(row, transaction)))) {
+        if (rows.stream().anyMatch(row -> Jdbc.blocks(locked.getOrDefault(row, transaction), transaction))) {
             throw new IllegalTransactionStateException(method + " would wait for its own thread, whose suspended"
                     + " transaction has passed the fence of the same lock; join that transaction instead of using"
                     + " REQUIRES_NEW, or remove fenced from one of the methods");
@@ -133,6 +134,20 @@ final class Fences {
 
     /** Loaded only by applications that fence, because spring-jdbc is optional. */
     private static final class Jdbc {
+        /** One data source can lead to the databases or schemas of several tenants. */
+        static boolean blocks(Object suspended, Object current) {
+            try {
+                return !suspended.equals(current) && place(suspended).equals(place(current));
+            } catch (SQLException e) {
+                return false; // PostgreSQL has aborted the suspended transaction, and released its rows.
+            }
+        }
+
+        private static String place(Object holder) throws SQLException {
+            Connection connection = ((ConnectionHolder) holder).getConnection();
+            return connection.getMetaData().getURL() + " " + connection.getCatalog() + " " + connection.getSchema();
+        }
+
         static void check(DataSource database, LockedMethod method, List<Lease> leases, int seconds) {
             JdbcTemplate jdbc = new JdbcTemplate(database);
             jdbc.execute((Connection transaction) -> {

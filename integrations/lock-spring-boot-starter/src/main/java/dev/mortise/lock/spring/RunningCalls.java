@@ -4,13 +4,13 @@ import dev.mortise.lock.LockClient;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.HashSet;
-import java.util.Map;
-import java.util.Optional;
+import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.context.properties.bind.Binder;
@@ -25,9 +25,23 @@ import org.springframework.context.event.ContextClosedEvent;
 final class RunningCalls implements ApplicationListener<ContextClosedEvent>, DisposableBean {
     static final String BEAN = "mortiseRunningCalls";
 
-    /** Each call has its thread until the method returns. Its future can complete later. */
-    private final Map<CompletableFuture<Void>, Optional<Thread>> calls = new ConcurrentHashMap<>();
+    private static final class Call {
+        final CompletableFuture<Void> ended = new CompletableFuture<>();
 
+        /** Null once the method has returned. Its future can complete later. */
+        volatile @Nullable Thread thread = Thread.currentThread();
+
+        /** {@code SpringApplication.exit} closes the context on this thread, and {@code System.exit} waits for another. */
+        boolean awaitsShutdown() {
+            Thread caller = thread;
+            return caller != null
+                    && (caller.equals(Thread.currentThread())
+                            || Arrays.stream(caller.getStackTrace())
+                                    .anyMatch(frame -> frame.getClassName().equals("java.lang.Shutdown")));
+        }
+    }
+
+    private final Set<Call> calls = ConcurrentHashMap.newKeySet();
     private final ConfigurableApplicationContext context;
 
     RunningCalls(ConfigurableApplicationContext context) {
@@ -36,32 +50,23 @@ final class RunningCalls implements ApplicationListener<ContextClosedEvent>, Dis
 
     /** Tracks this thread's call until the returned action is given its work, and that has completed. */
     Consumer<CompletableFuture<?>> beginCall() {
-        CompletableFuture<Void> call = new CompletableFuture<>();
-        calls.put(call, Optional.of(Thread.currentThread()));
+        Call call = new Call();
+        calls.add(call);
         return work -> {
-            calls.replace(call, Optional.empty());
+            call.thread = null;
             CompletableFuture<?> unused = work.whenComplete((value, failure) -> {
                 calls.remove(call);
-                call.complete(null);
+                call.ended.complete(null);
             });
         };
     }
 
     /** Completes when the calls that have begun since the last use of this method have ended. */
     CompletableFuture<Void> drain() {
-        return CompletableFuture.allOf(calls.entrySet().stream()
-                .filter(call -> calls.remove(call.getKey()) != null)
-                .filter(call ->
-                        call.getValue().filter(RunningCalls::awaitsShutdown).isEmpty())
-                .map(Map.Entry::getKey)
+        return CompletableFuture.allOf(List.copyOf(calls).stream()
+                .filter(call -> calls.remove(call) && !call.awaitsShutdown())
+                .map(call -> call.ended)
                 .toArray(CompletableFuture<?>[]::new));
-    }
-
-    /** {@code SpringApplication.exit} closes the context on its own thread, and {@code System.exit} waits for another. */
-    private static boolean awaitsShutdown(Thread thread) {
-        return thread.equals(Thread.currentThread())
-                || Arrays.stream(thread.getStackTrace())
-                        .anyMatch(frame -> frame.getClassName().equals("java.lang.Shutdown"));
     }
 
     /** Orders the destruction: the other beans, then this one, then the clients, then what they depend on. */

@@ -72,6 +72,11 @@ final class StaleEntities {
                 StaleReads.warn(method, type.getEntityName() + " cannot be read from a table");
             }
         });
+        for (CachedEntity entity : all) {
+            if (entity.ignoreOwnWrites(mode == Mode.FAIL)) {
+                StaleReads.warn(method, "this transaction has written the row of " + entity + ", which differs");
+            }
+        }
         List<CachedEntity> changed =
                 all.stream().filter(CachedEntity::hasChanged).toList();
         if (changed.isEmpty()) {

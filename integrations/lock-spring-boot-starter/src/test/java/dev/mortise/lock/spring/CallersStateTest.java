@@ -134,6 +134,19 @@ class CallersStateTest extends JpaApplications {
         assertThat(log.containing("stale")).isEmpty();
     }
 
+    @ParameterizedTest
+    @ValueSource(strings = {DEFAULT, FAIL})
+    void aStatementsChangeOfAWrittenColumnIsNeverLostInSilence(String mode) {
+        open(mode);
+        inTransaction(() -> {
+            Line line = sell();
+            jdbc.update("UPDATE line SET price = price + 100, code = 'other' WHERE id = ?", line.id);
+            assertThat(locked(() -> line.price)).isEqualTo(mode.equals(FAIL) ? 0 : 100);
+            assertThat(line.code).isEqualTo("padded");
+        });
+        assertThat(log.containing("has written the row")).hasSize(1);
+    }
+
     @Test
     void theOtherColumnsOfAWrittenRowAndAnImmutableEntityAreRefreshed() {
         open(DEFAULT);

@@ -16,6 +16,8 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import org.hibernate.Hibernate;
+import org.hibernate.LockMode;
+import org.hibernate.Session;
 import org.hibernate.SessionFactory;
 import org.hibernate.stat.Statistics;
 import org.junit.jupiter.api.Test;
@@ -222,6 +224,21 @@ class OpenInViewTest extends JpaApplications {
                 .singleElement()
                 .asString()
                 .contains("mortise.stale-entities=fail", "Wallet[");
+    }
+
+    @Test
+    void aRefreshedEntityDoesNotCountAsWritten() {
+        open();
+        inRequest(() -> {
+            Wallet wallet = entities.find(Wallet.class, 1L);
+            elsewhere("UPDATE wallet SET funds = 50, version = 1");
+            FENCED.call(calls, "a", () -> {
+                assertThat(wallet.funds).isEqualTo(50);
+                assertThat(entities.unwrap(Session.class).getCurrentLockMode(wallet))
+                        .isNotEqualTo(LockMode.WRITE);
+                return wallet;
+            });
+        });
     }
 
     @ParameterizedTest

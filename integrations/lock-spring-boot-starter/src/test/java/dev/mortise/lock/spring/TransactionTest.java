@@ -4,7 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.LeaseLostException;
+import dev.mortise.lock.jdbc.JdbcFence;
 import dev.mortise.lock.jdbc.StaleTokenException;
+import java.sql.Connection;
 import java.util.List;
 import javax.sql.DataSource;
 import org.junit.jupiter.api.Test;
@@ -12,6 +14,8 @@ import org.springframework.boot.autoconfigure.jdbc.DataSourceAutoConfiguration;
 import org.springframework.boot.autoconfigure.jdbc.DataSourceTransactionManagerAutoConfiguration;
 import org.springframework.boot.autoconfigure.transaction.TransactionAutoConfiguration;
 import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.SingleConnectionDataSource;
+import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.annotation.Propagation;
 import org.springframework.transaction.annotation.Transactional;
 import org.springframework.transaction.support.TransactionTemplate;
@@ -74,6 +78,27 @@ class TransactionTest extends Fixture {
                     jdbc.execute("CREATE TABLE account AS SELECT 0 AS balance");
                     scenario.run();
                 });
+    }
+
+    @Test
+    void aSuspendedTransactionInAnotherTenantsSchemaDoesNotBlockTheFence() {
+        run(() -> {
+            jdbc.execute("CREATE SCHEMA tenant");
+            TransactionTemplate separate = new TransactionTemplate(transaction.getTransactionManager());
+            separate.setPropagationBehavior(TransactionDefinition.PROPAGATION_REQUIRES_NEW);
+            jdbc.execute((Connection connection) -> {
+                connection.setSchema("TENANT");
+                new JdbcFence().createTable(new SingleConnectionDataSource(connection, true));
+                connection.setSchema("PUBLIC");
+                return null;
+            });
+            bank.fenced(() -> separate.executeWithoutResult(status -> {
+                jdbc.execute("SET SCHEMA tenant");
+                bank.fenced(() -> jdbc.update("UPDATE public.account SET balance = 1"));
+                jdbc.execute("SET SCHEMA public");
+            }));
+            assertThat(balance()).isOne();
+        });
     }
 
     private void deposit() {

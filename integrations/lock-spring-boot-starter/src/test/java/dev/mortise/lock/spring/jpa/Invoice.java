@@ -16,7 +16,6 @@ import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
-import org.hibernate.annotations.ColumnDefault;
 import org.hibernate.annotations.DynamicUpdate;
 import org.hibernate.annotations.Immutable;
 import org.hibernate.annotations.SQLRestriction;
@@ -73,7 +72,6 @@ public class Invoice {
         public String code;
 
         @Column(insertable = false, updatable = false)
-        @ColumnDefault("7")
         public Long tax;
 
         @ManyToOne(fetch = FetchType.LAZY)
