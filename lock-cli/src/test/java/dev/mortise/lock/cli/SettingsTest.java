@@ -84,7 +84,7 @@ class SettingsTest {
     void leaseIsUsedInEverySpelling(String option) throws Exception {
         assertThat(run(0, "run x " + option + " -- env -C /", nested("status x"))
                         .out())
-                .containsPattern("for 2\\d\\d\\.");
+                .containsPattern("expires in 2\\d\\d\\.");
     }
 
     @Test
