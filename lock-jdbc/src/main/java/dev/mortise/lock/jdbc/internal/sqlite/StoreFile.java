@@ -139,7 +139,7 @@ public final class StoreFile {
             throw new Refusal(
                     "this user cannot write the file, and reading it while it is not in use would leave -wal and -shm"
                             + " files that its owner cannot write",
-                    "run as its owner or as root, or give this user write access to " + real,
+                    "run as its owner or as root, or give this user write access to the file " + real,
                     null);
         }
     }
