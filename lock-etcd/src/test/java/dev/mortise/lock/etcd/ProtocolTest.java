@@ -325,8 +325,13 @@ class ProtocolTest extends InterceptedFixture {
                 }
             }
             await().until(() -> keys("dead") == 150);
-            pass(30);
-            await().atMost(Duration.ofSeconds(30)).until(() -> keys("dead") == 0);
+            // A page that times out is read again only after the next interval.
+            await().pollInterval(Duration.ofSeconds(1))
+                    .atMost(Duration.ofSeconds(60))
+                    .until(() -> {
+                        pass(30);
+                        return keys("dead") == 0;
+                    });
             assertThat(server.ctl("get", "--prefix", "mortise//live0", "-w", "fields"))
                     .contains("\"Lease\" : 0");
         }
