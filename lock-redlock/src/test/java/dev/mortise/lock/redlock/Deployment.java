@@ -145,8 +145,10 @@ final class Deployment implements AutoCloseable {
     }
 
     /** Whether every server has a lock key for the name. */
+    /** Whether all servers have the same claim. A key of its owner's earlier attempt has another token. */
     boolean isEverywhere(String name) {
-        return servers.stream().allMatch(s -> s.ask("EXISTS", lockKey(name)).equals(1L));
+        Object claim = servers.get(0).ask("GET", lockKey(name));
+        return claim != null && servers.stream().allMatch(s -> claim.equals(s.ask("GET", lockKey(name))));
     }
 
     boolean isSomewhere(String name) {

@@ -131,6 +131,9 @@ class UnusableServerTest {
     void everyCallSurvivesSilentlyDroppedConnections() throws Exception {
         three.initialise();
         LockBackend client = three.client();
+        // The client opens before its last connection does, and that one is to be dropped too.
+        Hold first = holds.sure(client, "first", LEASE);
+        await().until(() -> holds.renew(client, first) && three.isEverywhere("first"));
         Hold hold = overDroppedConnections(() -> holds.take(client, "x", LEASE)).orElseThrow();
         // The grant may have missed a server, and a renewal then cannot survive the dropped connections.
         await().until(() -> holds.renew(client, hold) && three.isEverywhere("x"));
