@@ -8,7 +8,6 @@ import dev.mortise.lock.tck.internal.report.RunRecord;
 import dev.mortise.lock.tck.internal.rules.BasicRules;
 import dev.mortise.lock.tck.internal.rules.Clients;
 import dev.mortise.lock.tck.internal.rules.ClockRules;
-import dev.mortise.lock.tck.internal.rules.Cuts;
 import dev.mortise.lock.tck.internal.rules.Deployment;
 import dev.mortise.lock.tck.internal.rules.ExtraTrials;
 import dev.mortise.lock.tck.internal.rules.FailureShrinker;
@@ -25,6 +24,7 @@ import dev.mortise.lock.tck.internal.rules.RoutineRules;
 import dev.mortise.lock.tck.internal.rules.RuleResult;
 import dev.mortise.lock.tck.internal.rules.ScenarioRunner;
 import dev.mortise.lock.tck.internal.rules.Settings;
+import dev.mortise.lock.tck.internal.scenario.Cuts;
 import dev.mortise.lock.tck.internal.scenario.Scenario;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -190,7 +190,7 @@ final class Kit implements AutoCloseable {
             if (FeatureRules.has(rule)) {
                 return judgeFeature(rule);
             }
-            if (rule != Rule.R7_6) {
+            {
                 return tries == 0
                         ? RuleResult.skipped(rule, "this test setup dropped no response to such a call")
                         : RuleResult.passed(rule, tries);
@@ -199,7 +199,7 @@ final class Kit implements AutoCloseable {
         if (rule == Rule.R9_15 && !clients.stage().holder()) {
             return RuleResult.skipped(rule, "holder() is not implemented");
         }
-        if (LostResponseRules.has(rule) && !isTriedByScenarios(rule)) {
+        if (LostResponseRules.has(rule)) {
             return judgeLostResponses(rule);
         }
         int tried = 0;
@@ -280,15 +280,6 @@ final class Kit implements AutoCloseable {
         }
         judgeRulesWithoutFaults();
         return Objects.requireNonNull(idleNames).judge(findings, progress);
-    }
-
-    /** Scenarios lose single responses, which tests rule 7.6 only if the backend does not resend. */
-    private boolean isTriedByScenarios(Rule rule) throws Exception {
-        if (rule != Rule.R7_6) {
-            return false;
-        }
-        runner.playAll();
-        return settings.replay() != null || findings.tries(rule) > 0 || findings.failure(rule) != null;
     }
 
     /** Judges a rule of chapter 8. The safety rules run first, so that their verdicts do not depend on this chapter. */

@@ -3,6 +3,8 @@ package dev.mortise.lock.tck;
 /** Deliberate bugs of a {@link RedisSketch}, each with the rule that must detect it. Most follow public bug reports. */
 enum RedisBug {
     RELEASE_IN_TWO_REQUESTS("7.16", "checks the owner, and deletes with a second request"),
+    DELETES_EXPIRED_BY_NAME("7.16", "reads an expired claim, deletes it by name, and then inserts its own"),
+    LATE_RENEWAL_CLEANS_UP("7.16", "deletes a claim by name after a renewal has found it expired"),
     REMEMBERS_RECORDS("6.9", "only updates the record of a name that it has used, although the store has lost it"),
     DECLARES_CONSENSUS("0.1", "declares CONSENSUS for one server"),
     DECLARES_QUORUM("0.1", "declares QUORUM for one server"),

@@ -48,6 +48,7 @@ final class RedisSketch implements LockBackend {
             local live = row[3] and tonumber(row[3]) > now
             local own = live and row[1] == owner
             if op == 'look' then return live and 1 or 0 end
+            if op == 'expired' then return row[1] and row[1] ~= '' and not live and 1 or 0 end
             if op == 'renew' and not live and row[1] == owner then return -1 end
             if not own and (live or op ~= 'acquire') then return 0 end
             local token = own and row[2] or tonumber(ARGV[6]) or (row[2] or 0) + 1
@@ -141,6 +142,9 @@ final class RedisSketch implements LockBackend {
                 && send("EXISTS", claim.name()).equals("0")) {
             return 0;
         }
+        if (bug == RedisBug.DELETES_EXPIRED_BY_NAME && run("expired", claim.name(), claim) > 0) {
+            send("HDEL", claim.name(), "owner", "until");
+        }
         boolean isNew = bug == RedisBug.FIRST_INSERT_CONFLICTS
                 && send("EXISTS", claim.name()).equals("0");
         AtomicInteger acquiring = ACQUIRING.computeIfAbsent(claim.name(), name -> new AtomicInteger());
@@ -168,6 +172,9 @@ final class RedisSketch implements LockBackend {
             long token = run("renew", grant.name(), grant.claim());
             if (token < 0 && bug == RedisBug.LATE_RENEWAL_THROWS) {
                 throw failure("the claim has expired", null);
+            }
+            if (token < 0 && bug == RedisBug.LATE_RENEWAL_CLEANS_UP) {
+                send("HDEL", grant.name(), "owner", "until");
             }
             (token > 0 ? live : ended).add(token > 0 ? grant.renewed(since) : grant);
         }

@@ -215,6 +215,8 @@ final class SketchStore implements Store, Faults {
         return switch (wrong == null ? Wrong.NO_CHECK : wrong) {
             case NAMES_FOLDED -> name.toLowerCase(Locale.ROOT);
             case NAMES_CUT -> name.substring(0, Math.min(191, name.length()));
+            case NAMES_SUBSTITUTED -> name.replace('/', '_');
+            case NAMES_ENCODED -> name.replace("/", "%2F");
             case NAMES_PADDED -> name.stripTrailing();
             case NAMES_HASHED -> Integer.toHexString(name.hashCode());
             case NAMES_TOO_LONG -> {
@@ -603,6 +605,13 @@ final class SketchStore implements Store, Faults {
                 call(grants.stream().map(Grant::name).toList(), () -> {
                     for (Grant grant : grants) {
                         renew(grant, sent, live, ended);
+                    }
+                    if (is(Wrong.BATCH_HAS_FIRST_LEASE)) {
+                        for (Grant grant : live) {
+                            Row row = rows.get(grant.name());
+                            row.end = Math.max(
+                                    row.end, now() + live.get(0).lease().toNanos());
+                        }
                     }
                     return true;
                 });

@@ -2,9 +2,9 @@ package dev.mortise.lock.tck;
 
 import dev.mortise.lock.tck.internal.model.Rule;
 import dev.mortise.lock.tck.internal.rules.BasicRules;
-import dev.mortise.lock.tck.internal.rules.Cuts;
 import dev.mortise.lock.tck.internal.rules.FaultRules;
 import dev.mortise.lock.tck.internal.rules.LostResponseRules;
+import dev.mortise.lock.tck.internal.scenario.Cuts;
 import java.util.List;
 import java.util.Set;
 
@@ -30,6 +30,8 @@ enum Wrong {
     NAMES_CUT(Rule.R1_3, "truncates names to 191 characters"),
     NAMES_PADDED(Rule.R1_3, "ignores trailing spaces in names"),
     NAMES_HASHED(Rule.R1_3, "hashes names to 32 bits"),
+    NAMES_SUBSTITUTED(Rule.R1_3, "stores a slash in a name as an underscore"),
+    NAMES_ENCODED(Rule.R1_3, "encodes a slash in a name as %2F, but leaves the percent sign"),
     RELEASES_ALL_NAMES(Rule.R1_3, "releases all names of the client"),
     NAMES_TOO_LONG(Rule.R1_4, "refuses names longer than 255 characters"),
     NAMES_OF_LETTERS(Rule.R1_4, "refuses control characters in names"),
@@ -56,6 +58,7 @@ enum Wrong {
     CARRIER_KEPT_ALIVE(Rule.R3_4, "keeps all claims of a client while one of them is renewed"),
     CARRIER_AGED(Rule.R3_5, "grants a full lease from now on an older shared session"),
     ALL_OR_NOTHING(Rule.R3_6, "reports a whole batch as ended if one grant has ended"),
+    BATCH_HAS_FIRST_LEASE(Rule.R3_4, "renews a batch for the lease of its first claim, if that is longer"),
     RENEW_DOES_NOTHING(Rule.R3_7, "checks that a claim is live, but does not extend it"),
     LEASE_FROM_THE_ARRIVAL(Rule.R3_8, "starts a delayed request's lease at its arrival, but reports a later since"),
     DECIDES_BEFORE_THE_WAIT(Rule.R3_8, "takes a lock that was free before its request waited, without checking again"),

@@ -25,6 +25,7 @@ import dev.mortise.lock.tck.internal.scenario.ScenarioGenerator;
 import dev.mortise.lock.tck.internal.scenario.Shrinker;
 import dev.mortise.lock.tck.internal.scenario.Stage;
 import dev.mortise.lock.tck.internal.scenario.Step;
+import dev.mortise.lock.tck.internal.scenario.Tours;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -45,15 +46,19 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Each backend in {@link Wrong} must be detected by its own rule; other rules do not count. */
 @RealTime
 class WrongBackendsTest {
-    /**
-     * The scenarios of a default run: the corpus and 120 generated ones. A bug that needs more would be missed on a
-     * real store.
-     */
+    private static final Duration LEASE = Duration.ofSeconds(1);
+    private static final Stage STAGE = new Stage(false, false, false, true, List.of(LEASE.multipliedBy(100)), LEASE);
+
+    /** The scenarios of a default run. A bug that needs more would be missed on a real store. */
     private static final List<Scenario> SCENARIOS = Stream.concat(
-                    Scenario.corpus().stream(), ScenarioGenerator.backendCalls().generate(1, 120).stream())
+                    Stream.concat(
+                                    Scenario.corpus().stream(),
+                                    ScenarioGenerator.backendCalls().generate(1, Settings.SCENARIOS).stream())
+                            .map(Scenario::checked),
+                    Tours.of(STAGE).stream()
+                            .filter(tour -> tour.find(Step.Kind.CHECK).isPresent()))
             .toList();
 
-    private static final Duration LEASE = Duration.ofSeconds(1);
     private static final Duration LAG = Duration.ofMillis(3);
 
     private static final WrongTable<Wrong> TABLE = new WrongTable<>("wrong-backends.md");
@@ -81,10 +86,9 @@ class WrongBackendsTest {
                 ? () -> new WrongResource(true, true)
                 : wrong == Wrong.READS_NOT_FENCED ? () -> new WrongResource(true, false) : Resource::new;
         try {
-            Stage stage = new Stage(false, false, false, true, List.of(LEASE.multipliedBy(100)), LEASE);
             // The kit blames unusual names and owners by a second run, which the tests in real time cover.
             Scenario usual = scenario.without(Step.Kind.NAMES, Step.Kind.OWNERS);
-            return new RawPlayer(usual, clients, store, stage, clock, LEASE, "n-", store, null, resource).play();
+            return new RawPlayer(usual, clients, store, STAGE, clock, LEASE, "n-", store, null, resource).play();
         } catch (InterruptedException e) {
             throw new AssertionError(e);
         }
@@ -94,13 +98,19 @@ class WrongBackendsTest {
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     void correctBackendBreaksNoRule(boolean judgesAtArrival) {
-        assertThat(SCENARIOS).filteredOn(Scenario::isGenerated).hasSize(120);
+        assertThat(SCENARIOS).filteredOn(Scenario::isGenerated).hasSize(Settings.SCENARIOS);
         for (Scenario scenario : SCENARIOS) {
             Verdict verdict = check(play(null, judgesAtArrival, scenario));
             assertThat(verdict.findings())
                     .as(scenario.origin() + ": " + scenario.text())
                     .isEmpty();
         }
+    }
+
+    @Test
+    void unequalLeasesNeedNoGeneratedScenario() {
+        assertThat(Tours.of(STAGE))
+                .anyMatch(tour -> judge(Wrong.BATCH_HAS_FIRST_LEASE, tour).breaks(Rule.R3_4));
     }
 
     /** A wrong backend breaks its rule, and the failure message gives the rule's number and requirement. */
@@ -190,7 +200,7 @@ class WrongBackendsTest {
                 Causes causes = new Causes();
                 for (Scenario scenario : SCENARIOS) {
                     History history = play(wrong, false, scenario);
-                    causes.add(history, check(history), WrongBackendsTest::check);
+                    causes.add(history, check(history), WrongBackendsTest::check, Tours.has(scenario));
                 }
                 causes.first(rule -> true)
                         .filter(first -> first != wrong.rule)
@@ -202,12 +212,13 @@ class WrongBackendsTest {
                 .containsOnly(
                         entry(Wrong.REFUSES_NOW_AND_THEN, Rule.R1_3),
                         entry(Wrong.RELEASE_UNSEEN, Rule.R3_1),
-                        entry(Wrong.RENEW_SEES_ANY, Rule.R2_2),
+                        entry(Wrong.RENEW_IGNORES_OWNER, Rule.R2_3),
+                        entry(Wrong.RELEASE_ALWAYS_TRUE, Rule.R2_1),
                         entry(Wrong.RELEASE_ONCE, Rule.R0_4),
                         entry(Wrong.LEASE_FROM_THE_ARRIVAL, Rule.R3_3),
                         entry(Wrong.TOKEN_CONSTANT, Rule.R5_2),
                         entry(Wrong.TOKEN_BEFORE_LOCK, Rule.R5_5),
-                        entry(Wrong.TOKEN_SHARED, Rule.R5_2));
+                        entry(Wrong.TOKEN_SHARED, Rule.R5_5));
     }
 
     /** Checks tokens on writes only, or not at all. */

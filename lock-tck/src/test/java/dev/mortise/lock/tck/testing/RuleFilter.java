@@ -2,9 +2,9 @@ package dev.mortise.lock.tck.testing;
 
 import dev.mortise.lock.TestTier;
 import dev.mortise.lock.tck.internal.model.Rule;
-import dev.mortise.lock.tck.internal.rules.Cuts;
 import dev.mortise.lock.tck.internal.rules.LostResponseRules;
 import dev.mortise.lock.tck.internal.rules.Settings;
+import dev.mortise.lock.tck.internal.scenario.Cuts;
 import java.lang.reflect.Method;
 import java.nio.file.Files;
 import java.util.EnumSet;

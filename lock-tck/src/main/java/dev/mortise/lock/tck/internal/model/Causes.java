@@ -21,9 +21,13 @@ public final class Causes {
 
     private final Map<Rule, Integer> votes = new EnumMap<>(Rule.class);
 
-    /** Counts the violations of one history; {@code check} judges its beginnings. */
-    public synchronized void add(History history, Verdict whole, Function<History, Verdict> check) {
-        if (whole.findings().isEmpty()) {
+    /**
+     * Counts the violations of one history; {@code check} judges its beginnings.
+     *
+     * @param oneOfMany whether many scenarios resemble this one. They would outvote the others, so only a first vote counts
+     */
+    public synchronized void add(History history, Verdict whole, Function<History, Verdict> check, boolean oneOfMany) {
+        if (whole.findings().isEmpty() || (oneOfMany && !votes.isEmpty())) {
             return;
         }
         List<Finding> first = whole.findings();
@@ -53,6 +57,8 @@ public final class Causes {
             case R4_7 -> 0;
             // Most token bugs break this rule, so it is the cause only if nearly every violation does.
             case R5_5 -> 11;
+            // This rule is broken together with either 2.4 or 4.4, which share the votes.
+            case R1_2 -> 7;
             default -> GENERAL.contains(rule) ? 10 : 15;
         };
     }

@@ -237,7 +237,10 @@ final class ClaimChecks {
                             "a renewal was reported as ended " + ms(claim.claimEnd - e.returned())
                                     + " before the deadline of " + claim);
                 }
-                claim.endsBy(End.ENDED, e.invoked(), e.returned());
+                // A repeated acquire without a response may have given the owner a new claim, with another token.
+                if (!claim.unanswered || claim.end != End.UNKNOWN) {
+                    claim.endsBy(End.ENDED, e.invoked(), e.returned());
+                }
             }
             case UNKNOWN -> claim.possibleEnd = Math.max(claim.possibleEnd, latestEnd(e));
         }

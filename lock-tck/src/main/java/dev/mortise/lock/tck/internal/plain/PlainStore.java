@@ -141,7 +141,7 @@ public final class PlainStore implements Store {
 
     /** Returns the scenarios without the steps that this lock cannot take, and without duplicates. */
     public List<Scenario> playable(List<Scenario> scenarios) {
-        Set<Kind> kinds = EnumSet.of(Kind.ACQUIRE, Kind.RELEASE, Kind.RACE, Kind.WAIT, Kind.EDGE);
+        Set<Kind> kinds = EnumSet.of(Kind.ACQUIRE, Kind.RELEASE, Kind.RACE, Kind.WAIT, Kind.EDGE, Kind.CHECK);
         if (extendable) {
             kinds.addAll(List.of(Kind.RENEW, Kind.RENEW_ALL));
         }

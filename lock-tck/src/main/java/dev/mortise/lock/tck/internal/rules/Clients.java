@@ -9,11 +9,14 @@ import dev.mortise.lock.tck.internal.plain.PlainStore;
 import dev.mortise.lock.tck.internal.rules.Parallel.Task;
 import dev.mortise.lock.tck.internal.scenario.Scenario;
 import dev.mortise.lock.tck.internal.scenario.Stage;
+import dev.mortise.lock.tck.internal.scenario.Step.Kind;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Set;
 import java.util.UUID;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** The kit's backend instances for the store under test. They open on first use, and again after {@link #close}. */
@@ -83,6 +86,31 @@ public final class Clients {
                     settings.delays().longest());
         }
         return stage;
+    }
+
+    /** The kinds of step that make a call of their own on this backend, without repeats and other lease lengths. */
+    Set<Kind> calls() throws InterruptedException {
+        if (store instanceof PlainStore) {
+            return EnumSet.of(Kind.ACQUIRE, Kind.RENEW, Kind.RELEASE);
+        }
+        Stage has = stage();
+        LockBackend client = ofWorker(0).get(0);
+        Set<Kind> calls = EnumSet.range(Kind.ACQUIRE, Kind.LIST);
+        calls.removeIf(kind -> !switch (kind) {
+            case ACQUIRE_LONG, ADOPT_LONG, ADOPT_AGAIN, ADOPT_SECOND -> false;
+            case HAND_OFF ->
+                Stream.of(client.getClass().getMethods())
+                        .anyMatch(each -> each.getName().equals("release")
+                                && each.getParameterCount() == 3
+                                && each.getDeclaringClass() != LockBackend.class);
+            case ADOPT, FOREIGN_ADOPT -> guarantees().outlivesClient();
+            case DETACH -> guarantees().outlivesClient() && ForwardingBackend.overrides(client, "detached");
+            case ADVANCE, MARK -> has.marks();
+            case HOLDER -> has.holder();
+            case LIST -> has.lists();
+            default -> true;
+        });
+        return calls;
     }
 
     /** A wrapper may forward to the default method, which never shows a holder. One that lags shows it later. */

@@ -5,6 +5,7 @@ import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.scenario.Cuts;
 import dev.mortise.lock.tck.internal.scenario.Stage;
 import java.util.List;
 import java.util.concurrent.ExecutionException;

@@ -13,6 +13,7 @@ import dev.mortise.lock.tck.internal.model.Resource;
 import dev.mortise.lock.tck.internal.model.Rule;
 import dev.mortise.lock.tck.internal.plain.PlainStore;
 import dev.mortise.lock.tck.internal.rules.Clients.Place;
+import dev.mortise.lock.tck.internal.scenario.Cuts;
 import dev.mortise.lock.tck.internal.scenario.RawPlayer;
 import dev.mortise.lock.tck.internal.scenario.Scenario;
 import dev.mortise.lock.tck.internal.scenario.Step;
@@ -118,8 +119,9 @@ record Judge(
         if (!player.wasCut()) {
             return new Played(history, new Verdict(List.of(), Map.of()));
         }
-        Rule rule =
-                plain ? Rule.R7_16 : Cuts.ruleOf(how, scenario.steps().get(step).kind());
+        Rule rule = plain
+                ? Rule.R7_16
+                : Cuts.ruleOf(scenario, how, scenario.steps().get(step).kind());
         // A delay can start a quarantine, and a plain lock cannot undo an attempt. Only safety counts then.
         boolean safetyOnly = plain || how.kind() == Kind.STALL;
         List<Finding> found = check(history.without(e -> safetyOnly && isRefusal(e))).findings().stream()
@@ -181,16 +183,11 @@ record Judge(
                 g.quarantines());
     }
 
-    static boolean hasFaults(Scenario scenario) {
-        return scenario.find(Kind.SLOW, Kind.LOSE, Kind.HOLD_UP, Kind.CUT, Kind.STALL)
-                .isPresent();
-    }
-
     /** An eviction may end a connection, so a scenario with one may have exceptions. */
     static Optional<Finding> unexpectedException(Scenario scenario, History history) {
         return history.unanswered().entrySet().stream()
                 .filter(each ->
-                        !hasFaults(scenario) && scenario.find(Kind.EVICT).isEmpty())
+                        !scenario.hasFaults() && scenario.find(Kind.EVICT).isEmpty())
                 .findFirst()
                 .map(each -> new Finding(Rule.R0_4, Step.word(each.getKey()) + " threw " + each.getValue()));
     }

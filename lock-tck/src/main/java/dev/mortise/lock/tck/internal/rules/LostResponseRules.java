@@ -23,7 +23,6 @@ import dev.mortise.lock.tck.internal.model.History.Finding;
 import dev.mortise.lock.tck.internal.model.Rule;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.EnumMap;
 import java.util.EnumSet;
 import java.util.LinkedHashSet;
@@ -54,10 +53,8 @@ public final class LostResponseRules {
     private static final int CONCURRENT_CALLS = 24;
 
     private static final Map<Rule, Test> TESTS = new EnumMap<>(Map.of(
-            Rule.R7_6, LostResponseRules::acquisition,
             Rule.R7_11, LostResponseRules::mayHaveTakenEffect,
             Rule.R7_12, LostResponseRules::resending,
-            Rule.R7_13, LostResponseRules::chain,
             Rule.R7_14, LostResponseRules::heirs,
             Rule.R7_15, LostResponseRules::concurrentCalls));
 
@@ -107,7 +104,7 @@ public final class LostResponseRules {
         if (store.faults().isEmpty()) {
             return "this test setup cannot drop responses";
         }
-        return rule == Rule.R7_6 || rule == Rule.R7_11
+        return rule == Rule.R7_11
                 ? "every call got a response, because the backend retries on its own"
                 : "no response was dropped in " + TRIES + " tries of Faults.loseReply()";
     }
@@ -145,22 +142,6 @@ public final class LostResponseRules {
     }
 
     // Lost responses
-
-    /** For backends that recover from one lost response: drops every response until the acquire fails. */
-    private void acquisition() throws Exception {
-        if (!canDropAll()) {
-            return;
-        }
-        Recorder.Client client = connectWithShortTimeout();
-        Claim claim = claim("a");
-        if (dropAllResponses(() -> client.acquire(claim, Duration.ZERO)).failure() != null) {
-            tries++;
-            releaseUntilAcknowledged(client, claim);
-            // A minority of servers may get the release only after a reconnection.
-            long soon = System.nanoTime() + delays.shortLease().toNanos() * 3;
-            untilGranted("a", soon, "after an acquire without a response was released");
-        }
-    }
 
     private void mayHaveTakenEffect() throws Exception {
         boolean resends = false;
@@ -253,44 +234,6 @@ public final class LostResponseRules {
                     lost.mayHaveTakenEffect(),
                     what + " and whose response was lost threw with mayHaveTakenEffect() false: " + lost);
         }
-    }
-
-    // Series of lost acquires
-
-    private void chain() throws Exception {
-        Duration unit = delays.shortLease(guarantees, 1);
-        List<Duration> leases = List.of(unit.multipliedBy(2), unit.multipliedBy(3), unit);
-        chain("a", leases);
-        long freed = guarantees.freedWithin(unit.multipliedBy(3)).toNanos();
-        // Add a margin for clock drift.
-        long latest = System.nanoTime() + freed + Event.margin(freed);
-        untilGranted(
-                "a", latest, "after a series of acquires with lost responses, although the longest lease has expired");
-
-        for (boolean reversed : new boolean[] {false, true}) {
-            String name = reversed ? "c" : "b";
-            List<Claim> all = chain(name, Collections.nCopies(3, trial.longLease()));
-            for (int i = 0; i < all.size(); i++) {
-                Claim claim = all.get(reversed ? all.size() - 1 - i : i);
-                releaseUntilAcknowledged(all.indexOf(claim) == 1 ? two : one, claim);
-            }
-            // A minority of servers may get the release only after a reconnection.
-            long soon = System.nanoTime() + delays.shortLease().toNanos() * 3;
-            untilGranted(name, soon, "soon after a series of acquires with lost responses were all released");
-        }
-    }
-
-    private List<Claim> chain(String name, List<Duration> leases) throws Exception {
-        List<Claim> all = new ArrayList<>();
-        for (Duration lease : leases) {
-            Claim claim = claim(name, lease);
-            Recorder.Client client = all.size() == 1 ? two : one;
-            all.add(claim);
-            if (dropResponse(() -> client.acquire(claim, Duration.ZERO)).dropped()) {
-                tries++;
-            }
-        }
-        return all;
     }
 
     // Resent requests

@@ -17,6 +17,7 @@ import dev.mortise.lock.tck.internal.rules.Clients.Place;
 import dev.mortise.lock.tck.internal.rules.Findings.Failure;
 import dev.mortise.lock.tck.internal.rules.Judge.Played;
 import dev.mortise.lock.tck.internal.rules.Parallel.Task;
+import dev.mortise.lock.tck.internal.scenario.Cuts;
 import dev.mortise.lock.tck.internal.scenario.Scenario;
 import dev.mortise.lock.tck.internal.scenario.ScenarioGenerator;
 import dev.mortise.lock.tck.internal.scenario.Step;
@@ -103,7 +104,8 @@ public final class ScenarioRunner implements AutoCloseable {
         Predicate<Scenario> applies = s -> clients.guarantees().outlivesClient()
                 || s.find(Step.Kind.ADOPT, Step.Kind.ADOPT_LONG).isEmpty();
         List<Scenario> corpus = Scenario.corpus().stream().filter(applies).toList();
-        List<Scenario> planned = new ArrayList<>(corpus);
+        List<Scenario> planned =
+                new ArrayList<>(corpus.stream().map(Scenario::checked).toList());
         planned.addAll(generated(settings.seed(), settings.scenarios()));
         Tours.of(clients.stage()).stream()
                 // Only the leases' tour of a backend without hand-over still tests something.
@@ -155,7 +157,7 @@ public final class ScenarioRunner implements AutoCloseable {
 
     private List<Scenario> generated(long seed, int count) {
         return ScenarioGenerator.backendCalls().generate(seed, count).stream()
-                .map(this::forThisStore)
+                .map(each -> forThisStore(each).checked())
                 .toList();
     }
 
@@ -236,7 +238,7 @@ public final class ScenarioRunner implements AutoCloseable {
         List<Scenario> together = new ArrayList<>();
         List<Scenario> faulty = new ArrayList<>();
         for (Scenario each : all) {
-            (store.faults().isPresent() && Judge.hasFaults(each) ? faulty : together).add(each);
+            (store.faults().isPresent() && each.hasFaults() ? faulty : together).add(each);
         }
         List<Place> places = new ArrayList<>();
         for (int i = 0; i < workers(); i++) {
@@ -295,7 +297,7 @@ public final class ScenarioRunner implements AutoCloseable {
     private boolean playAndRecord(Scenario scenario, Duration lease, Place at) throws InterruptedException {
         Played played = judge.play(scenario, lease, at);
         History history = played.history();
-        findings.causes().add(history, played.verdict(), this::check);
+        findings.causes().add(history, played.verdict(), this::check, Tours.has(scenario));
         // The calls of a cut are meant to fail, so they stay out of the statistics.
         boolean isCut = scenario.find(Step.Kind.CUT, Step.Kind.STALL).isPresent();
         findings.addScenario(scenario, lease, history, played.verdict(), !isCut);
@@ -316,14 +318,14 @@ public final class ScenarioRunner implements AutoCloseable {
         cut = true;
         Duration lease = settings.delays().shortLease(clients.guarantees(), 1);
         List<Place> places = clients.forCuts();
-        Queue<String> scripts = new ConcurrentLinkedQueue<>(
-                Cuts.scripts(clients.stage(), places.get(0).clients().get(0)));
+        Queue<Cuts.Case> cases = new ConcurrentLinkedQueue<>(
+                Cuts.of(clients.calls(), clients.guarantees().quarantines()));
         Parallel.run(places.stream()
                 .<Task>map(place -> () -> {
                     boolean proxied = place.faults() != null
                             && !place.faults().clientProxies().isEmpty();
-                    for (String script = scripts.poll(); script != null; script = scripts.poll()) {
-                        Cuts.play(script, proxied, each -> playAndRecord(each, lease, place));
+                    for (Cuts.Case next = cases.poll(); next != null; next = cases.poll()) {
+                        next.play(each -> playAndRecord(each, lease, place), proxied);
                     }
                 })
                 .toList());

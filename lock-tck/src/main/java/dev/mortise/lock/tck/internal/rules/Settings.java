@@ -34,6 +34,9 @@ public record Settings(
         @Nullable String replay,
         boolean withProcesses,
         Set<String> tolerated) {
+    /** The default number of generated scenarios. */
+    public static final int SCENARIOS = 60;
+
     public Settings {
         asked = Collections.unmodifiableSet(EnumSet.copyOf(asked));
     }
@@ -43,7 +46,7 @@ public record Settings(
                 Clock.MACHINE,
                 Delays.DEFAULT,
                 Long.getLong("mortise.tck.seed", 1),
-                Integer.getInteger("mortise.tck.scenarios", 120),
+                Integer.getInteger("mortise.tck.scenarios", SCENARIOS),
                 asked);
     }
 

@@ -160,7 +160,7 @@ final class Caller {
         return made;
     }
 
-    private void acquire(ClaimAttempt made) {
+    void acquire(ClaimAttempt made) {
         tries(made.client, made.claim.name()).add(made);
         recordAcquire(made, acquireNow(made, Op.ACQUIRE));
     }
@@ -198,7 +198,6 @@ final class Caller {
     private void handOff(ClaimAttempt of) {
         ClaimAttempt next = attempt(of.client, of.claim.name(), of.claim.lease());
         List<Attempt> passed = new ArrayList<>();
-        of.released = true;
         Event release =
                 release(of, Op.RELEASE, () -> clients.get(of.client).release(of.claim, next.claim, passed::add));
         history.add(release);
@@ -355,7 +354,6 @@ final class Caller {
     }
 
     private void release(ClaimAttempt of) {
-        of.released = true;
         history.add(release(of, Op.RELEASE, () -> clients.get(of.client).release(of.claim)));
     }
 
@@ -369,17 +367,18 @@ final class Caller {
 
     private Event release(ClaimAttempt of, Op op, BooleanSupplier call) {
         long invoked = clock.now();
+        // A resent release finds that its first attempt has ended the claim.
+        boolean mayBeResent = cut != null
+                && !of.released
+                && of.grant != null
+                && invoked - of.grant.since() < of.grant.lease().toNanos();
+        of.released = true;
         try {
-            // A resent release finds that its first attempt has ended the claim.
-            boolean live = call.getAsBoolean() || (cut != null && isFirstRelease(of, invoked));
+            boolean live = call.getAsBoolean() || mayBeResent;
             return event(of, op, live ? Outcome.DONE : Outcome.REFUSED, invoked, clock.now());
         } catch (RuntimeException e) {
             return unknown(of, op, invoked, e);
         }
-    }
-
-    private boolean isFirstRelease(ClaimAttempt of, long now) {
-        return of.grant != null && now - of.grant.since() < of.grant.lease().toNanos();
     }
 
     private void foreignRenew(int client, ClaimAttempt of) {
@@ -477,6 +476,7 @@ final class Caller {
     void releaseAll() {
         Stream.concat(tries.values().stream(), granted.values().stream())
                 .flatMap(List::stream)
+                .filter(each -> each.grant != null || each.unanswered)
                 .distinct()
                 .forEach(this::cleanUp);
     }

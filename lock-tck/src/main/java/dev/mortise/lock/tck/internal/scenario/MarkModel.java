@@ -1,12 +1,12 @@
 package dev.mortise.lock.tck.internal.scenario;
 
-import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
-import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.Set;
+import java.util.stream.Stream;
 
 /** The states that one name's mark can have. Thread-safe. */
 final class MarkModel {
@@ -32,8 +32,8 @@ final class MarkModel {
     private record State(String owner, long value) {}
 
     private final Map<Integer, Call> latest = new HashMap<>();
-    /** The calls that have no response. */
-    private final List<Call> pending = new ArrayList<>();
+    /** The calls that have no response, with the states at their start. */
+    private final Map<Call, Set<State>> pending = new HashMap<>();
 
     private Set<State> states = new HashSet<>(Set.of(new State("", 0)));
 
@@ -59,17 +59,18 @@ final class MarkModel {
 
     /** From now on the call may take effect, unless it is refused. */
     synchronized void begin(Call call) {
-        pending.add(call);
+        pending.put(call, Set.copyOf(states));
     }
 
     /** Applies the response, and returns whether a possible state explains it. */
     synchronized boolean explains(Call call, OptionalLong response) {
-        pending.remove(call);
-        for (Call other : pending) {
+        Set<State> atStart = Objects.requireNonNull(pending.remove(call));
+        for (Call other : pending.keySet()) {
             states.addAll(applied(other));
         }
         if (response.isPresent()) {
-            return states.stream().anyMatch(state -> refuses(state, call) && state.value == response.getAsLong());
+            return Stream.concat(atStart.stream(), states.stream())
+                    .anyMatch(state -> refuses(state, call) && state.value == response.getAsLong());
         }
         Set<State> after = applied(call);
         states = after.isEmpty() ? states : after;

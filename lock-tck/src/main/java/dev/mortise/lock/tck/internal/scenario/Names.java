@@ -4,7 +4,10 @@ import dev.mortise.lock.spi.Claim;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Base64;
+import java.util.Collections;
+import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.UUID;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -13,6 +16,12 @@ import java.util.stream.IntStream;
 public final class Names {
     private static final String PRINTABLE =
             IntStream.rangeClosed('!', '~').mapToObj(Character::toString).collect(Collectors.joining());
+
+    private static final List<String> PUNCTUATION =
+            List.of(PRINTABLE.replaceAll("\\p{Alnum}", "").split(""));
+
+    /** The first names of a large group, which are compared with each other and with the rest of the group. */
+    static final int COMPARED = 6;
 
     /** The endings of two owner ids, which must differ. Eight characters come before them. */
     static final List<List<String>> OWNERS = List.of(
@@ -77,14 +86,14 @@ public final class Names {
                 + Base64.getUrlEncoder().withoutPadding().encodeToString(bytes.array());
     }
 
-    /** Groups of three names that must be different locks. If the kit has the store to itself, some lack the prefix. */
+    /** Groups of names that must be different locks. If the kit has the store to itself, some lack the prefix. */
     static List<List<String>> similar(String prefix, boolean alone) {
         List<List<String>> all = new ArrayList<>();
         for (String[] ends : ENDS) {
             all.add(List.of(prefix + ends[0], prefix + ends[1], prefix + (ends.length > 2 ? ends[2] : "c")));
         }
         // Each punctuation mark, as an ending and between a parent and its child.
-        for (char mark : PRINTABLE.replaceAll("\\p{Alnum}", "").toCharArray()) {
+        for (String mark : PUNCTUATION) {
             all.add(List.of(prefix + "n" + mark + "0", prefix + "n", prefix + "n" + mark));
         }
         // Around the usual widths of a column, and the longest name of a mark and of a lock.
@@ -99,12 +108,32 @@ public final class Names {
                     prefix + "\u00e9".repeat(room / 2),
                     prefix + "\ud83d\udd12".repeat(room / 4)));
         }
+        substitutes()
+                .forEach(marks -> all.add(
+                        marks.stream().map(mark -> prefix + "n" + mark + "0").toList()));
         if (alone) {
             // The first two of each group have the same PostgreSQL hashtext.
             all.add(List.of("n744", "n171856", "\u0000"));
             all.add(List.of("n48966", "n117568", " "));
         }
         return all;
+    }
+
+    /** Groups that compare each punctuation mark with every other, and with its encoded, escaped and doubled forms. */
+    private static List<List<String>> substitutes() {
+        List<String> marks = new ArrayList<>(PUNCTUATION);
+        marks.addAll(List.of(" ", "__", "--", "::"));
+        List<List<String>> groups = new ArrayList<>();
+        for (int first = 0; first < marks.size(); first += COMPARED) {
+            groups.add(List.copyOf(marks.subList(0, COMPARED + marks.size() / 2)));
+            Set<String> forms = new LinkedHashSet<>(marks.subList(0, COMPARED));
+            for (String mark : marks.subList(0, COMPARED)) {
+                forms.addAll(List.of("%%%02X".formatted((int) mark.charAt(0)), "\\" + mark, mark + mark));
+            }
+            groups.add(List.copyOf(forms));
+            Collections.rotate(marks, -COMPARED);
+        }
+        return groups;
     }
 
     public static String show(String name) {

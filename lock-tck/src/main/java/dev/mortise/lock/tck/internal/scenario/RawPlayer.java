@@ -6,6 +6,7 @@ import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Faults;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.internal.model.Clock;
+import dev.mortise.lock.tck.internal.model.Delays;
 import dev.mortise.lock.tck.internal.model.Event;
 import dev.mortise.lock.tck.internal.model.Event.Op;
 import dev.mortise.lock.tck.internal.model.Event.Outcome;
@@ -16,6 +17,7 @@ import dev.mortise.lock.tck.internal.scenario.Caller.ClaimAttempt;
 import dev.mortise.lock.tck.internal.scenario.Step.Kind;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
@@ -68,12 +70,13 @@ public final class RawPlayer {
         this.stage = stage;
         int last = scenario.steps().stream().mapToInt(Step::name).max().orElse(0);
         // A Store need not cope with unusual names.
-        List<String> names = scenario.find(Kind.NAMES)
+        List<String> similar = scenario.find(Kind.NAMES)
                 .filter(step -> scenario.find(Kind.EVICT, Kind.HOLD_UP).isEmpty())
                 .map(step -> pick(Names.similar(prefix, stage.alone()), step))
-                .orElse(IntStream.rangeClosed(0, last)
-                        .mapToObj(i -> prefix + (char) ('a' + i))
-                        .toList());
+                .orElse(List.of());
+        List<String> names = IntStream.rangeClosed(0, last)
+                .mapToObj(i -> i < similar.size() ? similar.get(i) : prefix + (char) ('a' + i))
+                .toList();
         observer = new Observer(clients, stage, clock, history, prefix, names);
         List<String> owners =
                 scenario.find(Kind.OWNERS).map(step -> pick(Names.OWNERS, step)).orElse(List.of());
@@ -93,7 +96,7 @@ public final class RawPlayer {
         return all.get(Math.floorMod(step.amount(), all.size()));
     }
 
-    /** Whether the request that a step {@code cut} or {@code stall} names was sent. */
+    /** Whether the request that a step {@code cut} or {@code stall} names was sent. If not, the scenario ends there. */
     public boolean wasCut() {
         return wasCut;
     }
@@ -101,7 +104,7 @@ public final class RawPlayer {
     /** What a step {@code names}, {@code owners} or {@code leases} has selected. */
     public String selection(Kind kind) {
         List<String> texts = kind == Kind.NAMES
-                ? observer.names()
+                ? usedNames()
                 : pick(Names.OWNERS, scenario.find(kind).orElseThrow());
         return kind == Kind.LEASES
                 ? "a lease of " + longLease
@@ -119,6 +122,9 @@ public final class RawPlayer {
                 }
                 if (faults != null && before != null && (before.kind() == Kind.CUT || before.kind() == Kind.STALL)) {
                     playCut(before, step, faults);
+                    if (!wasCut) {
+                        break;
+                    }
                 } else {
                     play(step);
                 }
@@ -139,15 +145,48 @@ public final class RawPlayer {
         return history;
     }
 
+    private List<String> usedNames() {
+        return scenario.steps().stream()
+                .map(Step::name)
+                .distinct()
+                .map(observer.names()::get)
+                .toList();
+    }
+
     private void watch(int client) {
-        for (int name :
-                scenario.steps().stream().mapToInt(Step::name).distinct().toArray()) {
-            observer.holder(client, observer.names().get(name));
-            observer.readMark(client, observer.names().get(name));
+        for (String name : usedNames()) {
+            observer.holder(client, name);
+            observer.readMark(client, name);
         }
         if (stage.alone()) {
             observer.list(client, observer.prefix(), 0);
         }
+    }
+
+    private void check() throws InterruptedException {
+        if (firstEnd(caller.shortGrants(), 1).isPresent()) {
+            long end = clock.now() + freed(lease);
+            for (Grant grant : caller.shortGrants()
+                    .sorted(Comparator.comparingLong(Grant::since))
+                    .toList()) {
+                clock.sleepUntil(grant.since() + part(900));
+                caller.acquire(caller.attempt(2, grant.name(), longLease));
+            }
+            sleepUntil(end + part(40), 40);
+        }
+        for (String name : usedNames()) {
+            observer.holder(2, name);
+            if (observer.marks().containsKey(name)) {
+                observer.readMark(2, name);
+            }
+            caller.acquire(caller.attempt(2, name, longLease));
+        }
+    }
+
+    private void expire(int client, String name) throws InterruptedException {
+        Duration brief = Delays.fit(lease.dividedBy(10), guarantees);
+        caller.acquire(caller.attempt(client, name, brief));
+        clock.sleepUntil(clock.now() + freed(brief));
     }
 
     private void playCut(Step how, Step step, Faults faults) throws InterruptedException {
@@ -157,13 +196,12 @@ public final class RawPlayer {
         List<Event> rivals = new ArrayList<>();
         BooleanSupplier lost = how.amount() == 0 ? faults.loseReply() : () -> false;
         Cut begun = new Cut(how, faults.clientProxies(), part(100), returned -> {
-            switch (step.kind()) {
-                case ADVANCE -> rivalsAdvance.run();
-                case HOLDER ->
-                    returned.completeOnTimeout(true, stage.timeout().toNanos(), TimeUnit.NANOSECONDS)
-                            .join();
-                case LIST, MARK -> {}
-                default -> rivals.add(acquireAfterLease(rival));
+            if (Cuts.READS.contains(step.kind()) && how.amount() == 1) {
+                returned.completeOnTimeout(true, stage.timeout().toNanos(), TimeUnit.NANOSECONDS)
+                        .join();
+            } else {
+                rivalsAdvance.run();
+                rivals.add(acquireWhenFree(rival));
             }
         });
         caller.cut = begun;
@@ -178,15 +216,14 @@ public final class RawPlayer {
     }
 
     /** Retries until the lease, and a quarantine after it, must have ended. A refusal leaves nothing of the owner. */
-    private Event acquireAfterLease(ClaimAttempt rival) {
+    private Event acquireWhenFree(ClaimAttempt rival) {
         long latest = clock.now() + 2 * guarantees.freedWithin(lease).toNanos() + part(1000);
-        LockSupport.parkNanos(part(900));
-        while (true) {
+        for (long pause = part(900); ; pause = part(50)) {
             Event event = caller.tryAsRival(rival);
             if (event.outcome() != Outcome.REFUSED || clock.now() > latest) {
                 return event;
             }
-            LockSupport.parkNanos(part(50));
+            LockSupport.parkNanos(pause);
         }
     }
 
@@ -206,6 +243,8 @@ public final class RawPlayer {
                     history.add(Event.of(-1, -1, name, Op.EVICT, Outcome.DONE, invoked, clock.now()));
                 }
             }
+            case EXPIRE -> expire(client, name);
+            case CHECK -> check();
             case WAIT -> clock.sleepUntil(clock.now() + part(step.amount()));
             case EDGE -> edge(step.amount());
             case SLOW -> slow(part(step.amount()));
@@ -227,9 +266,13 @@ public final class RawPlayer {
     private void edge(int thousandths) throws InterruptedException {
         OptionalLong end = firstEnd(caller.shortGrants(), thousandths);
         if (end.isPresent()) {
-            for (long until; clock.now() < (until = end.getAsLong() + lag(thousandths)); ) {
-                clock.sleepUntil(until);
-            }
+            sleepUntil(end.getAsLong(), thousandths);
+        }
+    }
+
+    private void sleepUntil(long time, int offset) throws InterruptedException {
+        while (clock.now() < time + lag(offset)) {
+            clock.sleepUntil(time + lag(offset));
         }
     }
 

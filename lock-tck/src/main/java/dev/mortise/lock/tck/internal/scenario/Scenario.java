@@ -1,6 +1,7 @@
 package dev.mortise.lock.tck.internal.scenario;
 
 import dev.mortise.lock.internal.Inputs;
+import dev.mortise.lock.tck.internal.scenario.Step.Kind;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStream;
@@ -16,6 +17,7 @@ import java.util.Set;
 import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -27,7 +29,7 @@ import org.jspecify.annotations.Nullable;
 public record Scenario(
         String origin, List<Step> steps, @Nullable Source source) {
     public static final int CLIENTS = 3;
-    static final int NAMES = 3;
+    private static final int NAMES = 26;
 
     /** The shrinking that a scenario's generator provides. */
     interface Source {
@@ -114,26 +116,42 @@ public record Scenario(
         return new Scenario(origin, other);
     }
 
+    /** Whether a step needs the store's {@code Faults}, which affect all clients on its network. */
+    public boolean hasFaults() {
+        return find(Kind.SLOW, Kind.LOSE, Kind.HOLD_UP, Kind.CUT, Kind.STALL).isPresent();
+    }
+
+    /** Appends the step {@code check}, except to a scenario with faults: no other can run while that one waits. */
+    public Scenario checked() {
+        return hasFaults()
+                ? this
+                : changed(all -> Stream.concat(all.stream(), Stream.of(Step.parse("check")))
+                        .toList());
+    }
+
     /** Returns this scenario without the steps of other kinds. */
-    public Scenario only(Set<Step.Kind> kinds) {
-        UnaryOperator<List<Step>> filter =
-                all -> all.stream().filter(step -> kinds.contains(step.kind())).toList();
+    public Scenario only(Set<Kind> kinds) {
+        return changed(
+                all -> all.stream().filter(step -> kinds.contains(step.kind())).toList());
+    }
+
+    private Scenario changed(UnaryOperator<List<Step>> change) {
         Source whole = source;
         return new Scenario(
                 origin,
-                filter.apply(steps),
+                change.apply(steps),
                 whole == null
                         ? null
-                        : (fails, stop) -> filter.apply(whole.shrink(some -> fails.test(filter.apply(some)), stop)));
+                        : (fails, stop) -> change.apply(whole.shrink(some -> fails.test(change.apply(some)), stop)));
     }
 
     /** Returns this scenario without the steps of these kinds. */
-    public Scenario without(Step.Kind... kinds) {
+    public Scenario without(Kind... kinds) {
         return only(EnumSet.complementOf(EnumSet.copyOf(List.of(kinds))));
     }
 
     /** The first step of one of these kinds. */
-    public Optional<Step> find(Step.Kind... kinds) {
+    public Optional<Step> find(Kind... kinds) {
         return steps.stream()
                 .filter(step -> List.of(kinds).contains(step.kind()))
                 .findFirst();

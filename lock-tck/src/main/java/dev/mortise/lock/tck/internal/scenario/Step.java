@@ -10,7 +10,7 @@ import java.util.Locale;
  * amount}, with only the fields that the kind needs.
  *
  * @param client 0 to 2
- * @param name the lock, 0 to 2, written as a to c; or the fault
+ * @param name the lock, from 0, written as a to z; or the fault
  * @param amount thousandths of the lease, unless the kind defines it otherwise
  */
 public record Step(Kind kind, int client, int name, int amount) {
@@ -56,6 +56,13 @@ public record Step(Kind kind, int client, int name, int amount) {
         RACE("n"),
         /** An administrator ends the claim. */
         EVICT("n"),
+        /** Acquires with a brief lease, and waits until that claim has expired. */
+        EXPIRE("cn"),
+        /**
+         * Tries to acquire each lock shortly before its short lease ends. Then waits beyond those leases, and reads and
+         * tries every lock.
+         */
+        CHECK(""),
         WAIT("a"),
         /**
          * Waits for the lease that ends first: until {@code -amount} before its end if the amount is negative,
@@ -89,8 +96,8 @@ public record Step(Kind kind, int client, int name, int amount) {
         /** Drops the response to this request of the next step, counted from 1. Zero lets the {@code Faults} choose. */
         CUT("a"),
         /**
-         * Delays this request of the next step or, if negative, its response. Meanwhile the lease ends, and client 1
-         * acquires the lock or advances the mark.
+         * Delays this request of the next step or, if negative, its response. Meanwhile client 1 advances the mark, and
+         * acquires the lock as soon as it is free. The first request of a read is delayed until the call gives up.
          */
         STALL("a"),
 
