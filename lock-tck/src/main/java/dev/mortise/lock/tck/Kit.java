@@ -1,37 +1,30 @@
 package dev.mortise.lock.tck;
 
 import dev.mortise.lock.spi.Guarantees;
-import dev.mortise.lock.tck.internal.model.History.Finding;
 import dev.mortise.lock.tck.internal.model.Rule;
 import dev.mortise.lock.tck.internal.plain.PlainStore;
 import dev.mortise.lock.tck.internal.report.RunRecord;
-import dev.mortise.lock.tck.internal.rules.BasicRules;
-import dev.mortise.lock.tck.internal.rules.Clients;
-import dev.mortise.lock.tck.internal.rules.ClockRules;
-import dev.mortise.lock.tck.internal.rules.Deployment;
-import dev.mortise.lock.tck.internal.rules.ExtraTrials;
-import dev.mortise.lock.tck.internal.rules.FailureShrinker;
-import dev.mortise.lock.tck.internal.rules.FaultRules;
-import dev.mortise.lock.tck.internal.rules.FeatureRules;
-import dev.mortise.lock.tck.internal.rules.Findings;
-import dev.mortise.lock.tck.internal.rules.Findings.Failure;
-import dev.mortise.lock.tck.internal.rules.IdleNames;
-import dev.mortise.lock.tck.internal.rules.LostResponseRules;
-import dev.mortise.lock.tck.internal.rules.Parallel;
-import dev.mortise.lock.tck.internal.rules.Progress;
-import dev.mortise.lock.tck.internal.rules.ProxyControls;
-import dev.mortise.lock.tck.internal.rules.RoutineRules;
-import dev.mortise.lock.tck.internal.rules.RuleResult;
-import dev.mortise.lock.tck.internal.rules.ScenarioRunner;
-import dev.mortise.lock.tck.internal.rules.Settings;
-import dev.mortise.lock.tck.internal.scenario.Cuts;
-import dev.mortise.lock.tck.internal.scenario.Scenario;
+import dev.mortise.lock.tck.internal.rules.RuleTest;
+import dev.mortise.lock.tck.internal.rules.RuleTest.Method;
+import dev.mortise.lock.tck.internal.rules.Skips;
+import dev.mortise.lock.tck.internal.rules.basics.ClockRules;
+import dev.mortise.lock.tck.internal.rules.basics.IdleNames;
+import dev.mortise.lock.tck.internal.rules.faults.FaultRules;
+import dev.mortise.lock.tck.internal.run.Clients;
+import dev.mortise.lock.tck.internal.run.Deployment;
+import dev.mortise.lock.tck.internal.run.FailureShrinker;
+import dev.mortise.lock.tck.internal.run.Findings;
+import dev.mortise.lock.tck.internal.run.Findings.Failure;
+import dev.mortise.lock.tck.internal.run.Parallel;
+import dev.mortise.lock.tck.internal.run.Progress;
+import dev.mortise.lock.tck.internal.run.ProxyControls;
+import dev.mortise.lock.tck.internal.run.RuleResult;
+import dev.mortise.lock.tck.internal.run.ScenarioRunner;
+import dev.mortise.lock.tck.internal.run.Settings;
+import dev.mortise.lock.tck.internal.run.Trials;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.Collections;
 import java.util.EnumMap;
-import java.util.EnumSet;
-import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
@@ -41,29 +34,21 @@ import java.util.function.ObjIntConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One run of the kit on one store. For each rule it starts the tests that the rule needs, and turns their findings
- * into a result.
+ * One run of the kit on one store. It starts the tests that {@link RuleTest} names for each rule, and turns their
+ * findings into a result.
  */
 final class Kit implements AutoCloseable {
+    /** The results of the trials, some of which run ahead of their rule's turn. */
+    private final Map<Rule, RuleResult> tried = new ConcurrentHashMap<>();
 
-    private static final Set<Rule.Scope> NEED_FAULTS = EnumSet.of(
-            Rule.Scope.FAULTS,
-            Rule.Scope.HOLD_UP,
-            Rule.Scope.ADOPTIONS,
-            Rule.Scope.MARK_REPLIES,
-            Rule.Scope.EXCLUSION_SURVIVES,
-            Rule.Scope.TOKENS_SURVIVE,
-            Rule.Scope.EVENTS);
-
-    private static final Set<Rule> WAITING = EnumSet.of(Rule.R9_10, Rule.R9_11, Rule.R9_13, Rule.R9_14);
-
-    private final Map<Rule, RuleResult> waited = new ConcurrentHashMap<>();
     private final Store store;
     private final Settings settings;
     private final Deployment deployment = new Deployment();
     private final Findings findings = new Findings();
     private final Progress progress;
     private final Clients clients;
+    private final Trials trials;
+    private final Skips skips;
     private final ScenarioRunner runner;
     private final FailureShrinker shrinker;
     private final Map<Rule, RuleResult> results = new EnumMap<>(Rule.class);
@@ -79,7 +64,18 @@ final class Kit implements AutoCloseable {
         this.settings = settings;
         progress = new Progress(line -> out.accept(line, results.size()));
         clients = new Clients(store, settings, deployment);
-        runner = new ScenarioRunner(store, settings, clients, findings, progress);
+        trials = new Trials(
+                store, settings, clients, new ProxyControls(TcpProxy::jitterRequests, TcpProxy::dropReplies));
+        skips = new Skips(store, settings, clients, findings);
+        ScenarioRunner.Plan plan = new ScenarioRunner.Plan(
+                asked(Method.SCENARIOS, Method.AFTER_SCENARIOS),
+                !asked(Method.CUTS).isEmpty(),
+                () -> {
+                    for (Rule rule : asked(Method.BESIDE_SCENARIOS)) {
+                        trial(rule);
+                    }
+                });
+        runner = new ScenarioRunner(store, settings, clients, findings, progress, plan);
         shrinker = new FailureShrinker(settings, runner);
     }
 
@@ -152,188 +148,159 @@ final class Kit implements AutoCloseable {
             return RuleResult.skipped(rule, plain.lacking(rule));
         }
         startIdleTime();
-        if (rule.scope == Rule.Scope.ROUTINE) {
-            return judgeRoutine(rule);
+        Method method = RuleTest.of(rule).method();
+        String obstacle = skips.obstacle(rule, method);
+        if (obstacle != null) {
+            return RuleResult.skipped(rule, obstacle);
         }
-        if (ClockRules.has(rule) || rule.scope == Rule.Scope.IDLE) {
-            return judgeTime(rule);
+        return switch (method) {
+            case SCENARIOS, NONE -> byScenarios(rule, 0);
+            case AFTER_SCENARIOS -> afterScenarios(rule);
+            case EXCEPTIONS -> byExceptions(rule);
+            case BESIDE_SCENARIOS -> besideScenarios(rule);
+            case CUTS -> byCuts(rule);
+            case TRIAL, FEATURE -> trial(rule);
+            case SLOW_FEATURE -> withSlowFeatures(rule);
+            case CLOCKS -> byClocks(rule);
+            case IDLE -> byIdleTime();
+            case FAULTS -> byFaults(rule);
+            case ROUTINE -> inRoutineOperation(rule);
+        };
+    }
+
+    private Set<Rule> asked(Method... methods) {
+        Set<Rule> rules = RuleTest.rules(methods);
+        rules.retainAll(settings.asked());
+        return rules;
+    }
+
+    private RuleResult trial(Rule rule) throws InterruptedException {
+        RuleResult result = tried.get(rule);
+        if (result == null) {
+            result = trials.excusingOlderBackends(
+                    trials.judge(rule, RuleTest.of(rule).trial()));
+            tried.put(rule, result);
         }
-        if (rule.scope == Rule.Scope.ALONE && !settings.alone()) {
-            return RuleResult.skipped(rule, "a killed run would leave locks with the longest lease in a shared store");
-        }
-        String undeclared = FeatureRules.undeclared(rule, this::guarantees);
-        if (undeclared != null) {
-            return RuleResult.skipped(rule, undeclared);
-        }
-        if (!settings.alone()
-                && !(store instanceof PlainStore)
-                && (FaultRules.has(rule) || NEED_FAULTS.contains(rule.scope))) {
-            return RuleResult.skipped(rule, "faults are not injected into a shared store");
-        }
-        if (FaultRules.has(rule)) {
-            return judgeByFaults(rule);
-        }
-        if (FeatureRules.isInScenarios(rule)
-                || (Cuts.has(rule) && settings.asked().size() > 1)
-                || settings.replay() != null) {
-            runner.playAll();
-        }
-        if (Cuts.has(rule)) {
-            runner.playCuts();
-        }
-        if (FeatureRules.has(rule) || Cuts.has(rule)) {
-            Failure failure = findings.failure(rule);
-            int tries = findings.tries(rule);
-            if (failure != null) {
-                return failed(failure, tries);
-            }
-            if (FeatureRules.has(rule)) {
-                return judgeFeature(rule);
-            }
-            {
-                return tries == 0
-                        ? RuleResult.skipped(rule, "this test setup dropped no response to such a call")
-                        : RuleResult.passed(rule, tries);
-            }
-        }
-        if (rule == Rule.R9_15 && !clients.stage().holder()) {
-            return RuleResult.skipped(rule, "holder() is not implemented");
-        }
-        if (LostResponseRules.has(rule)) {
-            return judgeLostResponses(rule);
-        }
-        int tried = 0;
-        if (settings.alone() && settings.asked().size() > 1) {
-            runner.playAll();
-        }
-        if (BasicRules.has(rule)) {
-            tried++;
-            String seen = runner.runBasicTest(rule);
-            if (seen != null) {
-                return RuleResult.failed(rule, tried, seen);
-            }
-        }
+        return result;
+    }
+
+    private RuleResult byScenarios(Rule rule, int earlierTries) throws Exception {
         runner.playAll();
-        tried += findings.tries(rule);
+        int tries = earlierTries + findings.tries(rule);
         Failure failure = findings.failure(rule);
-        if (failure == null && rule == Rule.R0_4) {
-            failure = runner.recurringException();
-        }
         if (failure != null) {
-            return failed(failure, tried);
+            return failed(failure, tries);
         }
-        String seen = rule == Rule.R0_4 ? findings.describeMissingResponses() : null;
-        if (seen == null && runsDedicatedTests()) {
-            seen = ExtraTrials.broken(rule, store, settings, guarantees());
-        }
-        if (seen != null) {
-            return RuleResult.failed(rule, tried, seen);
-        }
-        String tooSlow = findings.tooSlow();
-        if (rule == Rule.R4_3 && tooSlow != null) {
-            return RuleResult.skipped(rule, tooSlow);
-        }
-        return tried == 0 ? RuleResult.skipped(rule, skipReason(rule)) : RuleResult.passed(rule, tried);
+        String untested = tries == 0 ? skips.untried(rule, firstCause()) : findings.incomplete(rule);
+        return untested == null ? RuleResult.passed(rule, tries) : RuleResult.skipped(rule, untested);
     }
 
-    /** The tests that only wait for leases to expire run together. */
-    private RuleResult judgeFeature(Rule rule) throws Exception {
-        if (!waited.containsKey(rule)) {
-            List<Parallel.Task> tests = new ArrayList<>();
-            for (Rule each : settings.alone() && WAITING.contains(rule) ? WAITING : Set.of(rule)) {
-                if (each == rule || settings.asked().contains(each)) {
-                    tests.add(() ->
-                            waited.put(each, FeatureRules.judge(each, store, settings, guarantees(), clients.stage())));
-                }
-            }
-            Parallel.run(tests);
-        }
-        return Objects.requireNonNull(waited.get(rule));
+    private RuleResult afterScenarios(Rule rule) throws Exception {
+        runner.playAll();
+        return findings.failure(rule) == null && settings.runsTrials() ? trialAndScenarios(rule) : byScenarios(rule, 0);
     }
 
-    private boolean runsDedicatedTests() {
-        return !settings.clock().isVirtual() && settings.replay() == null;
+    private RuleResult besideScenarios(Rule rule) throws Exception {
+        if (settings.alone()) {
+            playScenariosFirst();
+        }
+        return trialAndScenarios(rule);
+    }
+
+    private RuleResult trialAndScenarios(Rule rule) throws Exception {
+        RuleResult trial = trial(rule);
+        return trial.status() == RuleResult.Status.PASSED ? byScenarios(rule, trial.tries()) : trial;
+    }
+
+    /** The scenarios find the most specific cause. A run of one rule may not need them. */
+    private void playScenariosFirst() throws Exception {
+        if (settings.asked().size() > 1 || settings.replay() != null) {
+            runner.playAll();
+        }
+    }
+
+    private RuleResult byExceptions(Rule rule) throws Exception {
+        runner.playAll();
+        Failure failure = findings.failure(rule);
+        failure = failure == null ? runner.recurringException() : failure;
+        if (failure != null) {
+            return failed(failure, findings.tries(rule));
+        }
+        String missing = findings.describeMissingResponses();
+        return missing == null ? afterScenarios(rule) : RuleResult.failed(rule, findings.tries(rule), missing);
+    }
+
+    private RuleResult byCuts(Rule rule) throws Exception {
+        playScenariosFirst();
+        runner.playCuts();
+        return orScenarioFailure(
+                findings.tries(rule) == 0
+                        ? RuleResult.skipped(rule, "this test setup dropped no response to such a call")
+                        : RuleResult.passed(rule, findings.tries(rule)));
+    }
+
+    private RuleResult orScenarioFailure(RuleResult result) throws Exception {
+        Failure failure = findings.failure(result.rule());
+        return failure == null || result.evidence() != null ? result : failed(failure, result.tries());
+    }
+
+    private RuleResult withSlowFeatures(Rule rule) throws Exception {
+        if (settings.alone()) {
+            Parallel.run(asked(Method.SLOW_FEATURE).stream()
+                    .<Parallel.Task>map(each -> () -> trial(each))
+                    .toList());
+        }
+        return trial(rule);
+    }
+
+    /** The test relies on the basic rules, so it would blame the clocks for their bugs. */
+    private RuleResult byClocks(Rule rule) throws Exception {
+        playScenariosFirst();
+        return firstCause().isPresent()
+                ? RuleResult.skipped(rule, skips.untried(rule, firstCause()))
+                : ClockRules.judge(rule, trials, runner);
     }
 
     /** Starts the idle time of rule 5.7 as early as possible, so that it passes during the other tests. */
     private void startIdleTime() throws Exception {
-        if (idleNames == null && settings.asked().contains(Rule.R5_7) && runsDedicatedTests()) {
+        if (idleNames == null && !asked(Method.IDLE).isEmpty() && settings.runsTrials()) {
             if (!guarantees().tokensSurvive().containsAll(guarantees().exclusionSurvives())) {
                 runner.playAll(); // The schedules inject faults that may reset the tokens.
             }
-            idleNames = new IdleNames(store, settings, guarantees());
+            idleNames = new IdleNames(trials);
         }
     }
 
-    private RuleResult judgeTime(Rule rule) throws Exception {
-        if (!runsDedicatedTests()) {
-            return RuleResult.skipped(rule, "the replayed script does not exercise this rule");
-        }
-        if (ClockRules.has(rule)) {
-            // The test relies on the basic rules, so it would blame the clocks for their bugs.
-            if (settings.asked().size() > 1) {
-                runner.playAll();
-            }
-            return firstCause().isPresent()
-                    ? RuleResult.skipped(rule, skipReason(rule))
-                    : ClockRules.judge(rule, store, settings, guarantees(), runner);
-        }
+    private RuleResult byIdleTime() throws Exception {
         judgeRulesWithoutFaults();
         return Objects.requireNonNull(idleNames).judge(findings, progress);
     }
 
-    /** Judges a rule of chapter 8. The safety rules run first, so that their verdicts do not depend on this chapter. */
-    private RuleResult judgeRoutine(Rule rule) throws Exception {
-        if (settings.alone() && settings.asked().stream().anyMatch(FaultRules::has)) {
+    private RuleResult byFaults(Rule rule) throws Exception {
+        return orScenarioFailure(faultRules().result(rule));
+    }
+
+    /** The safety rules run first, so that their verdicts do not depend on chapter 8. */
+    private RuleResult inRoutineOperation(Rule rule) throws Exception {
+        if (settings.alone() && !asked(Method.FAULTS).isEmpty()) {
             faultRules();
         }
-        ProxyControls controls = new ProxyControls(TcpProxy::jitterRequests, TcpProxy::dropReplies);
-        return RoutineRules.judge(rule, store, settings, guarantees(), controls);
+        RuleResult result = trial(rule);
+        RuleResult.Evidence failure = result.evidence();
+        return failure != null && settings.tolerated().contains(rule.number())
+                ? RuleResult.known(rule, failure.seen())
+                : result;
     }
 
-    private RuleResult judgeLostResponses(Rule rule) throws Exception {
-        LostResponseRules.Tried tried = LostResponseRules.test(rule, store, settings, guarantees());
-        if (tried.seen() != null) {
-            Scenario scenario = new Scenario("a dedicated test; see LostResponseRules.java", List.of());
-            Duration lease = settings.delays().shortLease(clients.guarantees(), 1);
-            return failed(
-                    new Failure(scenario, lease, new Finding(rule, tried.seen()), tried.history(), false),
-                    tried.tries());
-        }
-        return tried.tries() == 0
-                ? RuleResult.skipped(rule, LostResponseRules.skipReason(rule, store))
-                : RuleResult.passed(rule, tried.tries());
-    }
-
-    /** Faults come last, because a store may not fully recover from them. */
-    private RuleResult judgeByFaults(Rule rule) throws Exception {
-        FaultRules run = faultRules();
-        FaultRules.Found found = run.found(rule);
-        int tried = run.tries(rule) + findings.tries(rule);
-        Failure byProcesses = findings.failure(rule);
-        if (found != null && found.history().events().isEmpty()) {
-            return RuleResult.failed(rule, tried, found.finding().what());
-        }
-        if (found != null) {
-            Scenario scenario = new Scenario(found.origin() + "; see FaultRun.java", List.of());
-            Duration lease = settings.delays().shortLease(clients.guarantees(), 1);
-            return failed(new Failure(scenario, lease, found.finding(), found.history()), tried);
-        }
-        if (byProcesses != null) {
-            return failed(byProcesses, tried);
-        }
-        return tried == 0 ? RuleResult.skipped(rule, run.skipReason(rule)) : RuleResult.passed(rule, tried);
-    }
-
+    /** Faults come last, whatever the order of the test methods, because a store may not fully recover from them. */
     private FaultRules faultRules() throws Exception {
         FaultRules run = faultRules;
         if (run == null) {
-            // Judge all other rules before injecting faults, whatever the order of the test methods.
             judgeRulesWithoutFaults();
-            if (settings.asked().contains(Rule.R5_7)) {
-                judge(Rule.R5_7);
+            for (Rule rule : asked(Method.IDLE)) {
+                judge(rule);
             }
-            run = new FaultRules(store, settings, clients.guarantees(), findings, progress);
+            run = new FaultRules(trials, findings, progress);
             progress.phase("store faults", run::run);
             faultRules = run;
         }
@@ -341,10 +308,9 @@ final class Kit implements AutoCloseable {
     }
 
     private void judgeRulesWithoutFaults() throws Exception {
-        Set<Rule.Scope> later = EnumSet.of(Rule.Scope.CLIENT, Rule.Scope.ROUTINE, Rule.Scope.IDLE);
-        List<Rule> rules = settings.asked().stream()
-                .filter(rule -> !later.contains(rule.scope) && !FaultRules.has(rule) && !results.containsKey(rule))
-                .toList();
+        Set<Rule> rules = asked(Method.values());
+        rules.removeAll(RuleTest.rules(Method.IDLE, Method.FAULTS, Method.ROUTINE, Method.NONE));
+        rules.removeAll(results.keySet());
         if (!rules.isEmpty()) {
             runner.playAll();
             progress.phase("single-rule tests", () -> {
@@ -353,28 +319,6 @@ final class Kit implements AutoCloseable {
                 }
             });
         }
-    }
-
-    private String skipReason(Rule rule) {
-        boolean faults = store.faults().isPresent();
-        if (rule.scope == Rule.Scope.FAULTS && !faults) {
-            return "this test setup cannot delay responses";
-        }
-        if (rule.scope == Rule.Scope.HOLD_UP && !findings.holdsUp()) {
-            return "this test setup cannot make a request wait in the store";
-        }
-        if (rule == Rule.R4_7 && findings.tries(Rule.R4_4) > 0) {
-            return "no refusal reported a remaining time, which is optional";
-        }
-        if (settings.replay() != null) {
-            return "the replayed script does not exercise this rule";
-        }
-        Rule broken = firstCause().orElse(null);
-        if (broken != null) {
-            return "rule " + broken.number() + " must be fixed first";
-        }
-        return "the store or the machine was too slow for any test to exercise this rule; try"
-                + (settings.alone() ? " -Dmortise.tck.scale=4" : " again when they are less busy");
     }
 
     private RuleResult failed(Failure failure, int tried) throws Exception {

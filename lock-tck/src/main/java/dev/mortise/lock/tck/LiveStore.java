@@ -11,7 +11,7 @@ import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.Providers;
 import dev.mortise.lock.spi.Renewal;
 import dev.mortise.lock.spi.StoreUri;
-import dev.mortise.lock.tck.internal.rules.ForwardingBackend;
+import dev.mortise.lock.tck.internal.run.ForwardingBackend;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;

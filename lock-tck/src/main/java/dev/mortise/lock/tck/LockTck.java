@@ -2,9 +2,9 @@ package dev.mortise.lock.tck;
 
 import dev.mortise.lock.tck.internal.model.Rule;
 import dev.mortise.lock.tck.internal.report.Report;
-import dev.mortise.lock.tck.internal.rules.RoutineRules;
-import dev.mortise.lock.tck.internal.rules.RuleResult;
-import dev.mortise.lock.tck.internal.rules.Settings;
+import dev.mortise.lock.tck.internal.rules.RuleTest;
+import dev.mortise.lock.tck.internal.run.RuleResult;
+import dev.mortise.lock.tck.internal.run.Settings;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -64,18 +64,14 @@ public abstract class LockTck {
      * default all of them; return an empty set to enforce the chapter.
      */
     protected Set<String> toleratedFailures() {
-        return RoutineRules.NUMBERS;
+        return Settings.ROUTINE;
     }
 
     @BeforeAll
     final void open() throws Exception {
         started = Instant.now();
         began = System.nanoTime();
-        Settings settings =
-                Settings.fromSystemProperties(EnumSet.allOf(Rule.class)).tolerating(toleratedFailures());
-        if (Boolean.getBoolean("mortise.tck.short")) {
-            settings = settings.shortened();
-        }
+        Settings settings = settings(EnumSet.allOf(Rule.class), false).tolerating(toleratedFailures());
         asked = settings.asked();
         kit = new Kit(
                 store(),
@@ -98,7 +94,8 @@ public abstract class LockTck {
 
     /**
      * Checks only the given rules, for a test that asserts that the kit detects a bug. Writes a report to
-     * {@code target/lock-tck/broken/}.
+     * {@code target/lock-tck/broken/}. With {@code mortise.tck.short} it makes the short run, unless a listed rule is
+     * not part of that.
      *
      * @param store the store under test; this method closes it
      * @param numbers rule numbers such as {@code 1.1}, or none for all rules. A rule of chapter 8 counts only if it is
@@ -120,11 +117,10 @@ public abstract class LockTck {
             }
         }
         rules.removeIf(rule -> numbers.length > 0 && !List.of(numbers).contains(rule.number()));
-        try (Kit run = new Kit(
-                store,
-                Settings.fromSystemProperties(rules)
-                        .tolerating(numbers.length == 0 ? RoutineRules.NUMBERS : Set.of()))) {
-            for (Rule rule : rules) {
+        Settings settings =
+                settings(rules, numbers.length > 0).tolerating(numbers.length == 0 ? Settings.ROUTINE : Set.of());
+        try (Kit run = new Kit(store, settings)) {
+            for (Rule rule : settings.asked()) {
                 if (rule.scope != Rule.Scope.CLIENT) {
                     run.judge(rule);
                 }
@@ -136,6 +132,14 @@ public abstract class LockTck {
             report(run, title, "broken/" + title.replaceAll("[^A-Za-z0-9]+", "-"), started, began);
         }
         return broken;
+    }
+
+    /** The short run leaves out no rule that was listed by its number. */
+    private static Settings settings(Set<Rule> rules, boolean listed) {
+        Settings settings = Settings.fromSystemProperties(rules);
+        boolean isShort = Boolean.getBoolean("mortise.tck.short")
+                && (!listed || rules.stream().allMatch(RuleTest::isInShortRun));
+        return isShort ? settings.shortened(RuleTest::isInShortRun) : settings;
     }
 
     private static void report(Kit run, String title, String file, Instant started, long began) throws IOException {

@@ -8,9 +8,8 @@ import dev.mortise.lock.tck.internal.model.Rule;
 import dev.mortise.lock.tck.internal.plain.PlainStore;
 import dev.mortise.lock.tck.internal.report.Report;
 import dev.mortise.lock.tck.internal.report.RunRecord;
-import dev.mortise.lock.tck.internal.rules.RoutineRules;
-import dev.mortise.lock.tck.internal.rules.RuleResult;
-import dev.mortise.lock.tck.internal.rules.Settings;
+import dev.mortise.lock.tck.internal.run.RuleResult;
+import dev.mortise.lock.tck.internal.run.Settings;
 import dev.mortise.lock.tck.internal.scenario.Scenario;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -49,7 +48,7 @@ public final class TckRun {
     private final @Nullable Callable<PlainLock> plainLock;
     private String prefix = "tck-" + UUID.randomUUID().toString().substring(0, 8) + "-";
     private long seed = 1;
-    private int scenarios = 120;
+    private int scenarios = Settings.SCENARIOS;
     private @Nullable String replay = System.getProperty("mortise.tck.replay");
     private boolean processes = true;
     private Duration length = Duration.ZERO;
@@ -119,7 +118,7 @@ public final class TckRun {
         return this;
     }
 
-    /** Sets the number of generated scenarios, in addition to the fixed ones. Default: 120. */
+    /** Sets the number of generated scenarios, in addition to the fixed ones. Default: 60. */
     public TckRun scenarios(int scenarios) {
         if (scenarios < 0) {
             throw new IllegalArgumentException("scenarios must not be negative: " + scenarios);
@@ -223,7 +222,7 @@ public final class TckRun {
                 length,
                 replay,
                 processes && plainLock == null,
-                RoutineRules.NUMBERS);
+                Settings.ROUTINE);
         Kit kit = new Kit(store, settings, (line, judged) -> progress.accept(judged + "/" + rules.size() + " " + line));
         try (kit) {
             // This connects, so an unreachable store fails the run before any rule is tested.

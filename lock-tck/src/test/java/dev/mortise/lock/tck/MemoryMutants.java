@@ -3,9 +3,8 @@ package dev.mortise.lock.tck;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.tck.internal.model.Rule;
-import dev.mortise.lock.tck.internal.rules.RoutineRules;
-import dev.mortise.lock.tck.internal.rules.RuleResult;
-import dev.mortise.lock.tck.internal.rules.Settings;
+import dev.mortise.lock.tck.internal.run.RuleResult;
+import dev.mortise.lock.tck.internal.run.Settings;
 import java.util.EnumSet;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -16,7 +15,7 @@ class MemoryMutants {
     @Timeout(600)
     void noRuleIsBroken() throws Exception {
         Settings settings =
-                Settings.fromSystemProperties(EnumSet.allOf(Rule.class)).tolerating(RoutineRules.NUMBERS);
+                Settings.fromSystemProperties(EnumSet.allOf(Rule.class)).tolerating(Settings.ROUTINE);
         try (Kit kit = new Kit(new MemoryTest().store(), settings)) {
             for (Rule rule : Rule.values()) {
                 if (rule.scope != Rule.Scope.CLIENT) {

@@ -19,13 +19,11 @@ import dev.mortise.lock.tck.internal.model.History;
 import dev.mortise.lock.tck.internal.model.Rule;
 import dev.mortise.lock.tck.internal.report.Report;
 import dev.mortise.lock.tck.internal.report.RunRecord;
-import dev.mortise.lock.tck.internal.rules.BasicRules;
-import dev.mortise.lock.tck.internal.rules.FaultRules;
-import dev.mortise.lock.tck.internal.rules.FeatureRules;
-import dev.mortise.lock.tck.internal.rules.Findings;
-import dev.mortise.lock.tck.internal.rules.LostResponseRules;
-import dev.mortise.lock.tck.internal.rules.RuleResult;
-import dev.mortise.lock.tck.internal.rules.Settings;
+import dev.mortise.lock.tck.internal.rules.RuleTest;
+import dev.mortise.lock.tck.internal.rules.RuleTest.Method;
+import dev.mortise.lock.tck.internal.run.Findings;
+import dev.mortise.lock.tck.internal.run.RuleResult;
+import dev.mortise.lock.tck.internal.run.Settings;
 import dev.mortise.lock.tck.internal.scenario.Scenario;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -38,6 +36,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.logging.Level;
 import java.util.logging.Logger;
 import java.util.stream.StreamSupport;
@@ -86,14 +85,16 @@ class ReportTest {
             }
         };
         Kit kit = new Kit(store, Settings.dedicated(clock, Delays.DEFAULT, 1, 40, EnumSet.allOf(Rule.class)));
-        for (Rule rule : Rule.values()) {
-            boolean real = BasicRules.has(rule)
-                    || FaultRules.has(rule)
-                    || LostResponseRules.has(rule)
-                    || FeatureRules.has(rule);
-            if (rule.scope != Rule.Scope.CLIENT && rule.scope != Rule.Scope.ROUTINE && !real) {
-                kit.judge(rule);
-            }
+        Set<Rule> inRealTime = RuleTest.rules(
+                Method.BESIDE_SCENARIOS,
+                Method.TRIAL,
+                Method.FEATURE,
+                Method.SLOW_FEATURE,
+                Method.FAULTS,
+                Method.ROUTINE,
+                Method.NONE);
+        for (Rule rule : EnumSet.complementOf(EnumSet.copyOf(inRealTime))) {
+            kit.judge(rule);
         }
         return kit;
     }

@@ -7,7 +7,7 @@ import dev.mortise.lock.spi.Consistency;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreEvent;
-import dev.mortise.lock.tck.internal.rules.ForwardingBackend;
+import dev.mortise.lock.tck.internal.run.ForwardingBackend;
 import java.time.Duration;
 import org.junit.jupiter.api.Test;
 

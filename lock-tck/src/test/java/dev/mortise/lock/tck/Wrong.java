@@ -1,10 +1,8 @@
 package dev.mortise.lock.tck;
 
 import dev.mortise.lock.tck.internal.model.Rule;
-import dev.mortise.lock.tck.internal.rules.BasicRules;
-import dev.mortise.lock.tck.internal.rules.FaultRules;
-import dev.mortise.lock.tck.internal.rules.LostResponseRules;
-import dev.mortise.lock.tck.internal.scenario.Cuts;
+import dev.mortise.lock.tck.internal.rules.RuleTest;
+import dev.mortise.lock.tck.internal.rules.RuleTest.Method;
 import java.util.List;
 import java.util.Set;
 
@@ -186,12 +184,9 @@ enum Wrong {
 
     /** Whether scenarios in virtual time detect the bug. The others need a dedicated test or a run in real time. */
     boolean isFoundByScenarios() {
-        boolean dedicated = BasicRules.has(rule)
-                || FaultRules.has(rule)
-                || LostResponseRules.has(rule)
-                || Cuts.has(rule)
-                || rule.number().matches("9\\..*|1\\.[34]")
-                || rule.scope == Rule.Scope.ROUTINE;
+        boolean dedicated = !RuleTest.rules(Method.SCENARIOS, Method.AFTER_SCENARIOS, Method.EXCEPTIONS)
+                        .contains(rule)
+                || rule.number().matches("9\\..*|1\\.[34]");
         return !REAL.contains(this) && (!dedicated || this == RELEASES_ALL_NAMES);
     }
 }

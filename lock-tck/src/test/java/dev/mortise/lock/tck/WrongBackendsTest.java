@@ -13,12 +13,11 @@ import dev.mortise.lock.tck.internal.model.Delays;
 import dev.mortise.lock.tck.internal.model.History;
 import dev.mortise.lock.tck.internal.model.Resource;
 import dev.mortise.lock.tck.internal.model.Rule;
-import dev.mortise.lock.tck.internal.rules.BasicRules;
-import dev.mortise.lock.tck.internal.rules.FaultRun;
-import dev.mortise.lock.tck.internal.rules.FeatureRules;
-import dev.mortise.lock.tck.internal.rules.LostResponseRules;
-import dev.mortise.lock.tck.internal.rules.RuleResult;
-import dev.mortise.lock.tck.internal.rules.Settings;
+import dev.mortise.lock.tck.internal.rules.RuleTest;
+import dev.mortise.lock.tck.internal.rules.RuleTest.Method;
+import dev.mortise.lock.tck.internal.rules.faults.FaultRun;
+import dev.mortise.lock.tck.internal.run.RuleResult;
+import dev.mortise.lock.tck.internal.run.Settings;
 import dev.mortise.lock.tck.internal.scenario.RawPlayer;
 import dev.mortise.lock.tck.internal.scenario.Scenario;
 import dev.mortise.lock.tck.internal.scenario.ScenarioGenerator;
@@ -167,7 +166,7 @@ class WrongBackendsTest {
             return "a fault: "
                     + wrong.faults.stream().map(FaultRun::name).sorted().collect(Collectors.joining(", "));
         }
-        return BasicRules.has(wrong.rule) || LostResponseRules.has(wrong.rule) || FeatureRules.has(wrong.rule)
+        return !RuleTest.rules(Method.SCENARIOS, Method.CUTS).contains(wrong.rule)
                 ? "a dedicated test"
                 : "a run in real time";
     }

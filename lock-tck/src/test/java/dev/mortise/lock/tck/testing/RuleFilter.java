@@ -2,14 +2,10 @@ package dev.mortise.lock.tck.testing;
 
 import dev.mortise.lock.TestTier;
 import dev.mortise.lock.tck.internal.model.Rule;
-import dev.mortise.lock.tck.internal.rules.LostResponseRules;
-import dev.mortise.lock.tck.internal.rules.Settings;
-import dev.mortise.lock.tck.internal.scenario.Cuts;
+import dev.mortise.lock.tck.internal.rules.RuleTest;
 import java.lang.reflect.Method;
 import java.nio.file.Files;
-import java.util.EnumSet;
 import java.util.Optional;
-import java.util.Set;
 import org.junit.platform.engine.FilterResult;
 import org.junit.platform.engine.TestDescriptor;
 import org.junit.platform.engine.support.descriptor.MethodSource;
@@ -40,19 +36,14 @@ public final class RuleFilter implements PostDiscoveryFilter {
 
     /** These rules wait for timeouts and reconnects, which takes half of ZooKeeper's short run. */
     private static boolean isLeftToCi(Rule rule) {
-        return (LostResponseRules.has(rule) || Cuts.has(rule)) && !TestTier.FAULTS.isIncluded();
+        return RuleTest.rules(RuleTest.Method.TRIAL, RuleTest.Method.CUTS).contains(rule)
+                && !TestTier.FAULTS.isIncluded();
     }
 
     static boolean kitSkips(Class<?> test, Rule rule) {
         ConformanceTable.Row row = ConformanceTable.rowOf(test);
         return row.skipped().contains(rule.number())
                 || (rule == Rule.R8_6 && Boolean.getBoolean("mortise.tck.skip-load"))
-                || (row.runsShort() && !shortRules().contains(rule));
-    }
-
-    private static Set<Rule> shortRules() {
-        return Settings.fromSystemProperties(EnumSet.allOf(Rule.class))
-                .shortened()
-                .asked();
+                || (row.runsShort() && !RuleTest.isInShortRun(rule));
     }
 }

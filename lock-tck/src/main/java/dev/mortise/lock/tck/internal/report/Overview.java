@@ -4,7 +4,7 @@ import dev.mortise.lock.Stakes;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.tck.internal.model.Rule;
-import dev.mortise.lock.tck.internal.rules.RuleResult;
+import dev.mortise.lock.tck.internal.run.RuleResult;
 import dev.mortise.lock.tck.internal.scenario.Step;
 import java.util.ArrayList;
 import java.util.Comparator;

@@ -1,7 +1,4 @@
-/**
- * Tests each rule on a store, with scenarios, dedicated tests or store faults, and collects the results. Not public
- * API.
- */
+/** The test of each rule: {@link RuleTest} is the table, and each subpackage has the trials of its chapters. */
 @NullMarked
 package dev.mortise.lock.tck.internal.rules;
 

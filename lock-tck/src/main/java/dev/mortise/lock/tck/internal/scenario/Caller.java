@@ -473,6 +473,12 @@ final class Caller {
                 .flatMap(each -> Stream.ofNullable(each.grant));
     }
 
+    boolean isLatest(Grant grant) {
+        return last(granted(grant.name()), 0)
+                .filter(latest -> grant.equals(latest.grant))
+                .isPresent();
+    }
+
     void releaseAll() {
         Stream.concat(tries.values().stream(), granted.values().stream())
                 .flatMap(List::stream)

@@ -64,11 +64,6 @@ public final class Cuts {
 
     private Cuts() {}
 
-    public static boolean has(Rule rule) {
-        return EnumSet.of(Rule.R7_6, Rule.R7_7, Rule.R7_8, Rule.R7_9, Rule.R7_13, Rule.R7_16, Rule.R9_4)
-                .contains(rule);
-    }
-
     /** The cases for a backend that has these kinds of call. */
     public static List<Case> of(Set<Kind> kinds, boolean quarantines) {
         List<Case> all = new ArrayList<>();

@@ -164,23 +164,39 @@ public final class RawPlayer {
     }
 
     private void check() throws InterruptedException {
-        if (firstEnd(caller.shortGrants(), 1).isPresent()) {
-            long end = clock.now() + freed(lease);
-            for (Grant grant : caller.shortGrants()
-                    .sorted(Comparator.comparingLong(Grant::since))
-                    .toList()) {
-                clock.sleepUntil(grant.since() + part(900));
-                caller.acquire(caller.attempt(2, grant.name(), longLease));
-            }
-            sleepUntil(end + part(40), 40);
+        long now = clock.now();
+        for (Grant grant : shortHolders(now)) {
+            clock.sleepUntil(grant.since() + part(900));
+            probe(grant.name());
+        }
+        // Most stores end a claim long before their declared limit, which saves the rest of the wait.
+        long latest = now + freed(lease) + part(40);
+        for (long next = now + part(1200); next < latest && !shortHolders(now).isEmpty(); next += part(400)) {
+            clock.sleepUntil(next);
+            shortHolders(now).forEach(grant -> probe(grant.name()));
+        }
+        if (!shortHolders(now).isEmpty()) {
+            sleepUntil(latest, 1);
         }
         for (String name : usedNames()) {
             observer.holder(2, name);
             if (observer.marks().containsKey(name)) {
                 observer.readMark(2, name);
             }
-            caller.acquire(caller.attempt(2, name, longLease));
+            probe(name);
         }
+    }
+
+    /** The latest grants of their names that had a short lease at this time, oldest first. */
+    private List<Grant> shortHolders(long time) {
+        return caller.shortGrants()
+                .filter(grant -> caller.isLatest(grant) && grant.since() + freed(lease) > time)
+                .sorted(Comparator.comparingLong(Grant::since))
+                .toList();
+    }
+
+    private void probe(String name) {
+        caller.acquire(caller.attempt(2, name, longLease));
     }
 
     private void expire(int client, String name) throws InterruptedException {

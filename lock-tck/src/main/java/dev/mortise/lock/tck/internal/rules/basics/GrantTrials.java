@@ -1,0 +1,105 @@
+package dev.mortise.lock.tck.internal.rules.basics;
+
+import static dev.mortise.lock.tck.internal.run.Trial.acquire;
+import static dev.mortise.lock.tck.internal.run.Trial.overdue;
+import static dev.mortise.lock.tck.internal.run.Trial.require;
+import static dev.mortise.lock.tck.internal.run.Trial.sleepUntil;
+import static dev.mortise.lock.tck.internal.run.Trial.start;
+import static dev.mortise.lock.tck.internal.run.Trial.tryAcquire;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.spi.Renewal;
+import dev.mortise.lock.tck.internal.model.Delays;
+import dev.mortise.lock.tck.internal.run.Parallel;
+import dev.mortise.lock.tck.internal.run.Trial;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.FutureTask;
+
+/** Chapters 3 and 5: the cases of leases and tokens that need threads, many calls or an extreme length. */
+public final class GrantTrials {
+    /** This many grants take a counter past 99, and past the range of a byte. */
+    private static final int GRANTS = 130;
+
+    private GrantTrials() {}
+
+    /** A renewal arrives before the lease ends, an acquire arrives after that, and both wait in the store. */
+    public static int blockedRenewal(Trial trial) throws Exception {
+        if (trial.store().faults().isEmpty()) {
+            return 0;
+        }
+        LockBackend one = trial.connect();
+        LockBackend other = trial.connect();
+        Grant held = acquire(one, trial.newName(), trial.lease());
+        long tenth = held.lease().toNanos() / 10;
+        Claim rival = trial.claim(held.name());
+        sleepUntil(held.since() + 6 * tenth);
+        Optional<AutoCloseable> block = trial.faults().holdUp(held.name());
+        if (block.isEmpty()) {
+            return 0;
+        }
+        FutureTask<Renewal> renewal = start(() -> one.renew(List.of(held)));
+        FutureTask<Optional<Grant>> acquire;
+        try {
+            sleepUntil(held.since() + 12 * tenth);
+            acquire = start(() -> other.acquire(rival, Duration.ZERO).grant());
+            sleepUntil(held.since() + 13 * tenth);
+        } finally {
+            block.get().close();
+        }
+        boolean both;
+        try {
+            both = Parallel.result(acquire).isPresent()
+                    && Parallel.result(renewal).live().stream().anyMatch(grant -> !overdue(grant));
+        } catch (LockStoreException e) {
+            return 0; // A blocked request may time out.
+        }
+        other.release(rival);
+        one.release(held.claim());
+        require(!both, "a renewal and another client's acquire waited in the store, and both succeeded");
+        return 1;
+    }
+
+    public static int manyTokens(Trial trial) throws InterruptedException {
+        LockBackend client = trial.connect();
+        String name = trial.newName();
+        long last = 0;
+        for (int i = 1; i <= GRANTS; i++) {
+            Optional<Grant> grant = tryAcquire(client, name, trial.longLease());
+            if (grant.isPresent()) {
+                long token = grant.get().token();
+                client.release(grant.get().claim());
+                require(token > last, "acquire " + i + " of one lock got token " + token + ", after token " + last);
+                last = token;
+            }
+        }
+        return 1;
+    }
+
+    /** The scenarios use the shortest lease only if it is at least as long as the kit's own. */
+    public static int shortestLease(Trial trial) throws InterruptedException {
+        if (trial.guarantees()
+                        .shortestLease()
+                        .compareTo(trial.settings().delays().shortLease())
+                >= 0) {
+            return 1;
+        }
+        LockBackend one = trial.connect();
+        LockBackend other = trial.connect();
+        Duration lease = Delays.fit(trial.guarantees().shortestLease(), trial.guarantees());
+        String name = trial.newName();
+        try {
+            tryAcquire(one, name, lease);
+        } catch (LockStoreException e) {
+            // The call may take longer than such a lease. Its claim must still expire.
+        }
+        long latest = trial.latestEnd(lease) + trial.seconds(10).toNanos();
+        other.release(trial.acquireBy(latest, other, name, "a claim with a lease of " + lease + " did not expire")
+                .claim());
+        return 1;
+    }
+}

@@ -1,0 +1,102 @@
+package dev.mortise.lock.tck.internal.rules.outcomes;
+
+import static dev.mortise.lock.tck.internal.run.Trial.acquire;
+import static dev.mortise.lock.tck.internal.run.Trial.require;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.tck.Fault;
+import dev.mortise.lock.tck.Faults;
+import dev.mortise.lock.tck.internal.run.Trial;
+import java.time.Duration;
+import java.util.concurrent.Callable;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
+
+/** Rule 7.11: what a call reports if it took effect and its response was lost. */
+public final class LostResponses extends OutcomeTrial {
+    private LockBackend client = one;
+
+    /** A backend that retries on its own fails only if all responses are lost until it gives up. */
+    private boolean resends;
+
+    private boolean answeredDespiteALoss;
+    private int tries;
+
+    private LostResponses(Trial trial) {
+        super(trial);
+    }
+
+    public static int test(Trial trial) throws Exception {
+        return new LostResponses(trial).test(trial.faults());
+    }
+
+    private int test(Faults faults) throws Exception {
+        for (int i = 0; i < TRIES && tries < 3; i++) {
+            Claim claim = trial.claim(name(i));
+            LockStoreException failure = withoutResponse(faults, () -> client.acquire(claim, Duration.ZERO));
+            boolean held = failure == null || !isFree(claim.name());
+            check(failure, held, "an acquire that took the lock");
+            Claim holder = held ? claim : acquireAgain(claim);
+            failure = withoutResponse(faults, () -> client.release(holder));
+            check(failure, failure != null && isFree(claim.name()), "a release that freed the lock");
+            releaseUntilAcknowledged(client, holder);
+            if (!resends && answeredDespiteALoss && faults.possible().contains(Fault.REPLIES_LOST)) {
+                resends = true;
+                connectWithShortTimeout();
+            }
+        }
+        if (tries == 0) {
+            throw new Trial.Untestable("every call got a response, because the backend retries on its own");
+        }
+        return tries;
+    }
+
+    /** Returns what the call threw, or null if it returned. */
+    private @Nullable LockStoreException withoutResponse(Faults faults, Callable<?> call) throws Exception {
+        BooleanSupplier dropped = resends ? () -> true : faults.loseReply();
+        AutoCloseable end = resends ? faults.begin(Fault.REPLIES_LOST) : faults::heal;
+        try {
+            call.call();
+            answeredDespiteALoss |= dropped.getAsBoolean();
+            return null;
+        } catch (LockStoreException e) {
+            return e;
+        } finally {
+            end.close();
+        }
+    }
+
+    private void check(@Nullable LockStoreException failure, boolean effect, String what) {
+        if (failure != null && effect) {
+            tries++;
+            require(
+                    failure.mayHaveTakenEffect(),
+                    what + " and whose response was lost threw with mayHaveTakenEffect() false: " + failure);
+        }
+    }
+
+    /** Releases a claim whose acquire had no effect, and acquires the lock. The client may first have to reconnect. */
+    private Claim acquireAgain(Claim before) throws InterruptedException {
+        Claim last = before;
+        for (long until = System.nanoTime() + delays.longest().toNanos(); System.nanoTime() - until < 0; ) {
+            releaseUntilAcknowledged(client, last);
+            last = trial.claim(before.name());
+            if (tryOnce(client, last).flatMap(Attempt::grant).isPresent()) {
+                return last;
+            }
+        }
+        throw new AssertionError("a free lock was not granted within " + delays.longest());
+    }
+
+    /** The client holds a lock once, so that its next acquire needs no preparatory request. */
+    private void connectWithShortTimeout() throws InterruptedException {
+        LockBackend connected = trial.store().connect(delays.shortLease().multipliedBy(3));
+        trial.closeLater(connected);
+        client = trial.recorder().of(connected, 4);
+        releaseUntilAcknowledged(
+                client, acquire(client, trial.claim(name(TRIES))).claim());
+    }
+}

@@ -1,0 +1,71 @@
+package dev.mortise.lock.tck.internal.run;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.tck.internal.model.History.Finding;
+import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.run.Findings.Failure;
+import dev.mortise.lock.tck.internal.scenario.Scenario;
+import dev.mortise.lock.tck.internal.scenario.Shrinker;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.function.Predicate;
+
+/** Replays the {@link Shrinker}'s candidates against the store, within one time budget for the whole run. */
+public final class FailureShrinker {
+    private Duration shrinking = Duration.ZERO;
+    private final Settings settings;
+    private final ScenarioRunner runner;
+
+    public FailureShrinker(Settings settings, ScenarioRunner runner) {
+        this.settings = settings;
+        this.runner = runner;
+    }
+
+    /**
+     * Shrinks a failure, exhaustively in virtual time. On a real store, where a failure may not recur, the time budget
+     * ends the search.
+     */
+    public Failure shrink(Failure failure) throws InterruptedException {
+        Rule rule = failure.finding().rule();
+        if (failure.scenario().steps().isEmpty()) {
+            return failure;
+        }
+        Failure[] best = {failure};
+        // The shared budget keeps a run with many failures short.
+        Duration most = settings.delays().shrinking(failure.byProcesses());
+        Duration left = settings.delays().shrinking().minus(shrinking);
+        long began = System.nanoTime();
+        long until = began + (left.compareTo(most) < 0 ? left : most).toNanos();
+        Predicate<Scenario> fails = candidate -> {
+            for (int i = 0; i < (settings.clock().isVirtual() || failure.byProcesses() ? 1 : 2); i++) {
+                if (!settings.clock().isVirtual() && System.nanoTime() > until) {
+                    return false;
+                }
+                try {
+                    Judge.Played played = runner.again(candidate, failure);
+                    for (Finding finding : played.verdict().findings()) {
+                        if (finding.rule() == rule) {
+                            best[0] = new Failure(
+                                    candidate, failure.lease(), finding, played.history(), failure.byProcesses());
+                            return true;
+                        }
+                    }
+                } catch (IOException | LockStoreException e) {
+                    // The client processes cannot start; the failure found so far still stands.
+                    return false;
+                } catch (InterruptedException e) {
+                    Thread.currentThread().interrupt();
+                    return false;
+                }
+            }
+            return false;
+        };
+        long halfTime = began + (until - began) / 2;
+        Shrinker.shrink(failure.scenario(), fails, () -> !settings.clock().isVirtual() && System.nanoTime() > halfTime);
+        shrinking = shrinking.plus(Duration.ofNanos(System.nanoTime() - began));
+        if (Thread.interrupted()) {
+            throw new InterruptedException();
+        }
+        return best[0];
+    }
+}

@@ -1,0 +1,70 @@
+package dev.mortise.lock.tck.internal.run;
+
+import dev.mortise.lock.tck.Store;
+import dev.mortise.lock.tck.internal.model.History;
+import dev.mortise.lock.tck.internal.model.History.Finding;
+import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.run.Findings.Failure;
+import dev.mortise.lock.tck.internal.scenario.Scenario;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.ExecutionException;
+
+/** Runs the dedicated tests of single rules on one store. */
+public record Trials(Store store, Settings settings, Clients clients, ProxyControls controls) {
+    /** The test of one rule. It reports a violation by throwing {@link AssertionError}. */
+    public interface Body {
+        /** Returns how many cases it tried. */
+        int run(Trial trial) throws Exception;
+    }
+
+    public Trial open() {
+        return new Trial(this);
+    }
+
+    public RuleResult judge(Rule rule, Body body) throws InterruptedException {
+        // On a busy machine, one call to a healthy store may time out. In chapter 8, that call is the subject.
+        for (int runsLeft = rule.scope == Rule.Scope.ROUTINE ? 0 : 1; ; runsLeft--) {
+            Trial trial = open();
+            try (trial) {
+                return RuleResult.passed(rule, body.run(trial));
+            } catch (InterruptedException e) {
+                throw e;
+            } catch (Trial.Untestable e) {
+                return RuleResult.skipped(rule, String.valueOf(e.getMessage()));
+            } catch (Exception | AssertionError e) {
+                Throwable thrown = e instanceof ExecutionException ? e.getCause() : e;
+                if (thrown instanceof AssertionError || runsLeft == 0) {
+                    String seen =
+                            thrown instanceof AssertionError broken ? broken.getMessage() : "a call threw " + thrown;
+                    return failed(
+                            new Finding(rule, String.valueOf(seen)), "a dedicated test", trial.recorder().history, 1);
+                }
+            }
+        }
+    }
+
+    /** A failure that no scenario can replay. */
+    public RuleResult failed(Finding finding, String origin, History history, int tries) {
+        Duration lease = settings.delays().shortLease(clients.guarantees(), 1);
+        Failure failure = new Failure(new Scenario(origin, List.of()), lease, finding, history);
+        return history.events().isEmpty()
+                ? RuleResult.failed(finding.rule(), tries, finding.what())
+                : RuleResult.failed(failure, failure, tries, settings.seed());
+    }
+
+    /** A backend or wrapper that was written before a method existed must not start to fail its build. */
+    public RuleResult excusingOlderBackends(RuleResult result) {
+        RuleResult.Evidence failure = result.evidence();
+        String method = switch (result.rule().scope) {
+            case LISTS -> "holders";
+            case MARKS -> "advance";
+            default -> null;
+        };
+        return failure == null
+                        || method == null
+                        || ForwardingBackend.overrides(clients.ofWorker(0).get(0), method)
+                ? result
+                : RuleResult.known(result.rule(), failure.seen() + "; implement or forward LockBackend." + method);
+    }
+}
