@@ -3,12 +3,12 @@ package dev.mortise.lock.tck.internal.process;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.LockEvent;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Retries;
 import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.internal.UriText;
 import dev.mortise.lock.tck.ProtectedResource;
+import dev.mortise.lock.tck.internal.process.LeaseSampler.Held;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -23,12 +23,11 @@ import java.time.Duration;
 import java.util.Base64;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
-import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
@@ -57,12 +56,6 @@ public class ClientProcess {
     /** The final acquire waits this many times longer if the store has not responded, because it may be slow. */
     static final int NO_RESPONSE_FACTOR = 3;
 
-    /** The interval at which each lease is sampled, in milliseconds. */
-    private static final int SAMPLE_MILLIS = 10;
-
-    /** The number of samples within which the client's listener is notified of a renewal. */
-    private static final int MAX_LATE_SAMPLES = 50;
-
     private final String[] arguments;
     private final PrintStream out = System.out;
     private final ExecutorService pool = Executors.newCachedThreadPool(Threads.factory("step"));
@@ -70,52 +63,20 @@ public class ClientProcess {
     /** The most recently granted lease of each name, until it is released. */
     private final Map<String, Held> latest = new ConcurrentHashMap<>();
 
-    private final Queue<Held> watched = new ConcurrentLinkedQueue<>();
-
     /** The last command started for each name. The next command for that name runs after it. */
     private final Map<String, CompletableFuture<Void>> lastCommands = new ConcurrentHashMap<>();
 
     private final AtomicInteger running = new AtomicInteger();
     private final long lease;
-    private volatile long lastSample = System.nanoTime();
-    private volatile long lastPause = lastSample - TimeUnit.DAYS.toNanos(1);
+    private final LeaseSampler sampler;
     private @Nullable FileChannel file;
     private @Nullable LockClient client;
     private @Nullable ProtectedResource resource;
 
-    /** A lease, from its grant until it is released. */
-    private static final class Held {
-        final int attempt;
-        final Lease lease;
-        boolean ended;
-        boolean over;
-        long seen;
-        long end;
-        long latestEnd;
-        /** When the lease was seen held after its deadline, or zero. {@code lateBy} is the excess. */
-        long late;
-
-        long lateBy;
-        int lateSamples;
-        final AtomicInteger renewals = new AtomicInteger();
-
-        /** The number of renewals at the last sample. */
-        int seenRenewals;
-
-        @Nullable
-        Long base;
-
-        int writes;
-
-        Held(int attempt, Lease lease) {
-            this.attempt = attempt;
-            this.lease = lease;
-        }
-    }
-
     public ClientProcess(String[] arguments) {
         this.arguments = arguments;
         lease = TimeUnit.MILLISECONDS.toNanos(Long.parseLong(arguments[1]));
+        sampler = new LeaseSampler(lease, this::isHeld, this::log);
     }
 
     public static void main(String[] arguments) throws Exception {
@@ -149,7 +110,7 @@ public class ClientProcess {
             client = locks;
             warmUp();
             file = opened;
-            Threads.start("looks", this::watch);
+            Threads.start("looks", sampler::run);
             // The parent checks this reading against its own clock.
             respond("ready " + System.nanoTime());
             for (String line = in.readLine(); line != null; line = in.readLine()) {
@@ -188,7 +149,7 @@ public class ClientProcess {
                 release(held);
             }
         }
-        watched.clear();
+        sampler.clear();
     }
 
     /** Connects with retries: on a busy machine or during a fault, the store may miss the short call timeout. */
@@ -199,7 +160,7 @@ public class ClientProcess {
                     .callInterruptibly(
                             Duration.ofMillis(50),
                             () -> LockClient.builder(uri, options)
-                                    .listener(this::onEvent)
+                                    .listener(sampler::onEvent)
                                     .build());
         } catch (LockStoreException e) {
             respond(unavailable(e));
@@ -254,15 +215,20 @@ public class ClientProcess {
 
     private void inOrder(String number, String name, Use use) {
         running.incrementAndGet();
-        lastCommands.compute(
+        CompletableFuture<Void> unused = after(
                 name,
-                (n, before) -> (before == null ? CompletableFuture.<Void>completedFuture(null) : before)
-                        .thenRunAsync(
-                                () -> done(number, () -> {
-                                    Held held = latest.get(name);
-                                    return held == null ? "" : use.of(held);
-                                }),
-                                pool));
+                () -> done(number, () -> {
+                    Held held = latest.get(name);
+                    return held == null ? "" : use.of(held);
+                }));
+    }
+
+    private CompletableFuture<Void> after(String name, Runnable command) {
+        return lastCommands.compute(
+                name,
+                (n, before) -> before == null
+                        ? CompletableFuture.runAsync(command, pool)
+                        : before.thenRunAsync(command, pool));
     }
 
     private void done(String number, Task task) {
@@ -276,22 +242,6 @@ public class ClientProcess {
             running.decrementAndGet();
         }
         respond("ok " + number + " " + what);
-    }
-
-    private LockClient locks() {
-        LockClient locks = client;
-        if (locks == null) {
-            throw new IllegalStateException("not connected");
-        }
-        return locks;
-    }
-
-    private ProtectedResource resource() {
-        ProtectedResource accessed = resource;
-        if (accessed == null) {
-            throw new IllegalStateException("the protected resource is not open");
-        }
-        return accessed;
     }
 
     // Commands
@@ -313,7 +263,7 @@ public class ClientProcess {
         log("acquire", attempt, requested, name);
         Optional<Lease> lease;
         try {
-            lease = locks().lock(name).tryAcquire(patience);
+            lease = Objects.requireNonNull(client).lock(name).tryAcquire(patience);
             unanswered.set(null);
         } catch (LockStoreException | InterruptedException e) {
             unanswered.set(e);
@@ -325,25 +275,15 @@ public class ClientProcess {
             return null;
         }
         if (lease.isEmpty()) {
-            long now = System.nanoTime();
             // A paused process also gets an empty result if the lock was granted but the lease has since expired.
-            boolean wasPaused = lastPause - requested >= 0 || now - lastSample > this.lease / 4;
-            log(wasPaused ? "unknown" : "refused", attempt, now, "");
+            log(sampler.wasPausedSince(requested) ? "unknown" : "refused", attempt, System.nanoTime(), "");
             return null;
         }
         return granted(attempt, lease.get(), "granted");
     }
 
     private Held granted(int attempt, Lease lease, String what) {
-        Held held = new Held(attempt, lease);
-        long before = System.nanoTime();
-        long remaining = lease.remaining().toNanos();
-        long after = System.nanoTime();
-        held.end = before + remaining;
-        held.latestEnd = after + remaining;
-        held.seen = before;
-        log(what, attempt, after, lease.token() + " " + held.end);
-        watched.add(held);
+        Held held = sampler.add(attempt, lease, what);
         read(held);
         latest.put(lease.name(), held);
         return held;
@@ -382,7 +322,7 @@ public class ClientProcess {
         String name = words[3];
         log("adopt", attempt, System.nanoTime(), name + " " + words[4]);
         try {
-            Optional<Lease> lease = locks().lock(name).adopt(words[5]);
+            Optional<Lease> lease = Objects.requireNonNull(client).lock(name).adopt(words[5]);
             if (lease.isPresent()) {
                 granted(attempt, lease.get(), "adopted");
             } else {
@@ -398,7 +338,7 @@ public class ClientProcess {
         int attempt = held.attempt;
         log("read", attempt, System.nanoTime(), String.valueOf(held.lease.token()));
         try {
-            OptionalLong value = resource().read(held.lease.name(), held.lease.token());
+            OptionalLong value = Objects.requireNonNull(resource).read(held.lease.name(), held.lease.token());
             log(
                     value.isPresent() ? "seen" : "stale",
                     attempt,
@@ -421,7 +361,7 @@ public class ClientProcess {
         long value = attempt * 1_000L + ++held.writes;
         log("write", attempt, System.nanoTime(), held.lease.token() + " " + base + " " + value);
         try {
-            boolean accepted = resource().write(held.lease.name(), held.lease.token(), value);
+            boolean accepted = Objects.requireNonNull(resource).write(held.lease.name(), held.lease.token(), value);
             log(accepted ? "written" : "rejected", attempt, System.nanoTime(), "");
             held.base = accepted ? Long.valueOf(value) : base;
         } catch (Exception e) {
@@ -472,121 +412,17 @@ public class ClientProcess {
     private void finish() {
         while (true) {
             int before = running.get();
-            latest.forEach((name, held) -> {
-                CompletableFuture<Void> released = new CompletableFuture<>();
-                lastCommands.compute(
-                        name,
-                        (n, previous) -> (previous == null ? CompletableFuture.<Void>completedFuture(null) : previous)
-                                .thenRunAsync(
-                                        () -> {
-                                            if (latest.get(name) == held) {
-                                                release(held);
-                                            }
-                                            released.complete(null);
-                                        },
-                                        pool));
-                released.join();
-            });
-            boolean doubtful = watched.stream().anyMatch(held -> held.late != 0);
-            if (before == 0 && running.get() == 0 && latest.isEmpty() && !doubtful) {
-                watched.clear();
+            latest.forEach((name, held) -> after(name, () -> {
+                        if (latest.get(name) == held) {
+                            release(held);
+                        }
+                    })
+                    .join());
+            if (before == 0 && running.get() == 0 && latest.isEmpty() && sampler.clear()) {
                 lastCommands.clear();
                 return;
             }
-            pause();
-        }
-    }
-
-    private static void pause() {
-        try {
-            TimeUnit.MILLISECONDS.sleep(SAMPLE_MILLIS);
-        } catch (InterruptedException e) {
-            throw new IllegalStateException("unexpected interrupt", e);
-        }
-    }
-
-    // Sampling of leases
-
-    private void onEvent(LockEvent event) {
-        if (event.kind() != LockEvent.Kind.RENEWED && event.kind() != LockEvent.Kind.UNCERTAIN) {
-            return;
-        }
-        for (Held held : watched) {
-            if (held.lease.name().equals(event.name())
-                    && held.lease.token() == event.token().orElse(0)) {
-                if (event.kind() == LockEvent.Kind.RENEWED) {
-                    held.renewals.incrementAndGet();
-                } else {
-                    log("uncertain", held.attempt, System.nanoTime(), "");
-                }
-            }
-        }
-    }
-
-    private void watch() {
-        while (true) {
-            long now = System.nanoTime();
-            if (now - lastSample > lease / 4) {
-                lastPause = now;
-            }
-            lastSample = now;
-            watched.forEach(this::watch);
-            pause();
-        }
-    }
-
-    /** Samples a lease, and logs how its state differs from the previous sample. */
-    private void watch(Held held) {
-        synchronized (held) {
-            int renewals = held.renewals.get();
-            if (held.late != 0) {
-                late(held, renewals);
-            }
-            if (held.ended || held.late != 0) {
-                return;
-            }
-            long before = System.nanoTime();
-            boolean reportedHeld = isHeld(held.lease);
-            long remaining = held.lease.remaining().toNanos();
-            long after = System.nanoTime();
-            if (!reportedHeld) {
-                if (!held.over) {
-                    held.over = true;
-                    log("over", held.attempt, before, held.seen + (before >= held.latestEnd ? " deadline" : " before"));
-                }
-                return;
-            }
-            if (held.over && held.latestEnd != Long.MAX_VALUE) {
-                held.latestEnd = Long.MAX_VALUE;
-                log("again", held.attempt, before, "");
-            } else if (before >= held.latestEnd && renewals == held.seenRenewals) {
-                // This is a violation unless a renewal arrived in time, which the listener may report a little later.
-                held.late = before;
-                held.lateBy = before - held.latestEnd;
-                held.lateSamples = 0;
-            }
-            if (remaining > 0 && before + remaining > held.end + 1_000_000) {
-                held.end = before + remaining;
-                log("held", held.attempt, after, held.seen + " " + held.lease.token() + " " + held.end);
-                held.latestEnd = Math.max(held.latestEnd, after + remaining);
-            }
-            if (held.late == 0) {
-                held.seenRenewals = renewals;
-            }
-            held.seen = before;
-        }
-    }
-
-    /** Clears a suspected overrun of the deadline if a renewal is reported in time, and otherwise logs it. */
-    private void late(Held held, int renewals) {
-        if (renewals != held.seenRenewals) {
-            held.late = 0;
-            held.seenRenewals = renewals;
-        } else if (++held.lateSamples > MAX_LATE_SAMPLES) {
-            log("late", held.attempt, held.late, String.valueOf(held.lateBy));
-            held.late = 0;
-            held.over = true;
-            held.latestEnd = Long.MAX_VALUE;
+            LeaseSampler.pause();
         }
     }
 

@@ -1,6 +1,7 @@
 package dev.mortise.lock.tck.internal.scenario;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -20,12 +21,16 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Queue;
 import java.util.UUID;
-import java.util.concurrent.CyclicBarrier;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Phaser;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BooleanSupplier;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -92,7 +97,7 @@ final class Caller {
     }
 
     /** Makes the step's call, if it is one for a lock. A new claim gets a lease of this length. */
-    void play(Step step, String name, Duration length) throws InterruptedException {
+    void play(Step step, String name, Duration length) {
         int client = step.client();
         switch (step.kind()) {
             case ACQUIRE, ACQUIRE_LONG -> acquire(attempt(client, name, length));
@@ -263,41 +268,25 @@ final class Caller {
         }
     }
 
-    private void race(String name) throws InterruptedException {
+    private void race(String name) {
         List<ClaimAttempt> all = new ArrayList<>();
         for (int client = 0; client < clients.size(); client++) {
             ClaimAttempt made = attempt(client, name, lease);
             all.add(made);
             tries(client, name).add(made);
         }
-        List<Event> events = new ArrayList<>();
-        if (clock.isVirtual()) {
-            all.forEach(t -> events.add(acquireNow(t, Op.ACQUIRE)));
-        } else {
-            CyclicBarrier start = new CyclicBarrier(all.size());
-            Event[] got = new Event[all.size()];
-            List<Thread> threads = new ArrayList<>();
-            for (int i = 0; i < all.size(); i++) {
-                int at = i;
-                Thread thread = new Thread(() -> {
-                    try {
-                        start.await();
-                    } catch (Exception e) {
-                        history.failed(e.toString());
-                    }
-                    got[at] = acquireNow(all.get(at), Op.ACQUIRE);
-                });
-                thread.start();
-                threads.add(thread);
-            }
-            for (Thread thread : threads) {
-                thread.join();
-            }
-            events.addAll(List.of(got));
+        // In virtual time there is only one thread.
+        Phaser start = new Phaser(clock.isVirtual() ? 1 : all.size());
+        Executor threads = clock.isVirtual() ? Runnable::run : task -> Threads.start("lock-tck-race", task);
+        Map<ClaimAttempt, CompletableFuture<Event>> calls = new LinkedHashMap<>();
+        for (ClaimAttempt each : all) {
+            Supplier<Event> call = () -> {
+                start.arriveAndAwaitAdvance();
+                return acquireNow(each, Op.ACQUIRE);
+            };
+            calls.put(each, CompletableFuture.supplyAsync(call, threads));
         }
-        for (int i = 0; i < all.size(); i++) {
-            recordAcquire(all.get(i), events.get(i));
-        }
+        calls.forEach((each, call) -> recordAcquire(each, call.join()));
     }
 
     private void renewAll(int client) {
@@ -314,43 +303,30 @@ final class Caller {
     }
 
     private void renew(int client, List<ClaimAttempt> all) {
+        List<Grant> grants =
+                all.stream().map(each -> Objects.requireNonNull(each.grant)).toList();
         long invoked = clock.now();
-        Map<Claim, Grant> live = new HashMap<>();
-        Map<Claim, Grant> ended = new HashMap<>();
-        Map<Claim, ClaimAttempt> asked = new LinkedHashMap<>();
-        List<Grant> grants = new ArrayList<>();
-        for (ClaimAttempt each : all) {
-            Grant grant = each.grant;
-            if (grant != null) {
-                grants.add(grant);
-                asked.put(each.claim, each);
-            }
-        }
-        @Nullable Exception thrown = null;
         try {
             Renewal renewal = clients.get(client).renew(grants);
-            renewal.live().forEach(grant -> live.put(grant.claim(), grant));
-            renewal.ended().forEach(grant -> ended.put(grant.claim(), grant));
-        } catch (RuntimeException e) {
-            thrown = e;
-        }
-        long returned = clock.now();
-        for (ClaimAttempt each : asked.values()) {
-            Grant renewed = live.get(each.claim);
-            if (renewed != null) {
-                history.add(granted(event(each, Op.RENEW, Outcome.DONE, invoked, returned), renewed)
-                        .batch(grants.size()));
-                each.grant = renewed;
-            } else if (ended.containsKey(each.claim)) {
-                history.add(event(each, Op.RENEW, Outcome.REFUSED, invoked, returned)
-                        .batch(grants.size()));
-            } else if (thrown != null) {
-                history.add(unknown(each, Op.RENEW, invoked, thrown).batch(grants.size()));
-            } else {
-                history.add(event(each, Op.RENEW, Outcome.UNKNOWN, invoked, returned)
-                        .batch(grants.size()));
+            long returned = clock.now();
+            for (ClaimAttempt each : all) {
+                Predicate<Grant> own = grant -> grant.claim().equals(each.claim);
+                Optional<Grant> live = renewal.live().stream().filter(own).findAny();
+                Outcome otherwise = renewal.ended().stream().anyMatch(own) ? Outcome.REFUSED : Outcome.UNKNOWN;
+                Event event =
+                        event(each, renewalOf(each), live.isPresent() ? Outcome.DONE : otherwise, invoked, returned);
+                history.add(
+                        live.map(grant -> granted(event, grant)).orElse(event).batch(all.size()));
+                live.ifPresent(grant -> each.grant = grant);
             }
+        } catch (RuntimeException e) {
+            all.forEach(each ->
+                    history.add(unknown(each, renewalOf(each), invoked, e).batch(all.size())));
         }
+    }
+
+    private static Op renewalOf(ClaimAttempt attempt) {
+        return attempt.number < 0 ? Op.FOREIGN_RENEW : Op.RENEW;
     }
 
     private void release(ClaimAttempt of) {
@@ -391,18 +367,9 @@ final class Caller {
                 .filter(refused -> refused.grant == null && !refused.unanswered)
                 .map(refused -> refused.claim)
                 .orElse(claim(grant.name(), grant.claim().lease()));
-        Grant forged = claim.granted(grant.lease(), grant.token(), grant.since());
-        ClaimAttempt foreign = new ClaimAttempt(-1, client, forged.claim());
-        long invoked = clock.now();
-        try {
-            Renewal renewal = clients.get(client).renew(List.of(forged));
-            Outcome outcome = !renewal.live().isEmpty()
-                    ? Outcome.DONE
-                    : renewal.ended().isEmpty() ? Outcome.UNKNOWN : Outcome.REFUSED;
-            history.add(event(foreign, Op.FOREIGN_RENEW, outcome, invoked, clock.now()));
-        } catch (RuntimeException e) {
-            history.add(unknown(foreign, Op.FOREIGN_RENEW, invoked, e));
-        }
+        ClaimAttempt foreign = new ClaimAttempt(-1, client, claim);
+        foreign.grant = claim.granted(grant.lease(), grant.token(), grant.since());
+        renew(client, List.of(foreign));
     }
 
     private void foreignAdopt(int client, @Nullable Grant held) {
