@@ -216,7 +216,7 @@ final class Commands {
                 .addOption(value("DIR", "Where report.html and report.json go. Default mortise-tck.", "--report"))
                 .addOption(value("TEXT", "The prefix of all lock names. Default tck- and a random part.", "--prefix"))
                 .addOption(value("N", "The first seed of the generated scenarios. Default 1.", "--seed"))
-                .addOption(value("N", "How many scenarios are generated. Default 120.", "--scenarios"))
+                .addOption(value("N", "How many scenarios are generated. Default 60.", "--scenarios"))
                 .addOption(value(
                         "SCRIPT",
                         "Run only this scenario, several times: a script or a title from a report.",

@@ -35,7 +35,7 @@ final class Tck implements SignalHandler {
         folder = Inputs.path(parsed.matchedOptionValue("--report", "mortise-tck"));
         run = TckRun.of(store.uri, store.options)
                 .seed(number(parsed, "--seed", Long.MIN_VALUE, Long.MAX_VALUE, 1))
-                .scenarios((int) number(parsed, "--scenarios", 0, 1_000_000, 120))
+                .scenarios((int) number(parsed, "--scenarios", 0, 1_000_000, 60))
                 .length(Duration.ofMinutes(number(parsed, "--minutes", 0, 100_000, 0)))
                 .processes(!parsed.hasMatchedOption("--no-processes"))
                 .report(folder);

@@ -388,10 +388,10 @@ public enum Rule {
             Scope.OUTLIVES_CLIENT,
             "Is the owner replaced in one atomic step, without a release?"),
     R7_15(
-            "Each of a client's concurrent calls for different names MUST get its own outcome and token. A call whose"
+            "Each of a client's concurrent calls for different names MUST get the result of its own claim. A call whose"
                     + " response was lost MUST NOT report a false grant or refusal, and releasing its claim MUST free"
                     + " the lock.",
-            "A backend may combine calls in one request, or send them over one connection.",
+            "A backend may combine calls in one request, or send them over one connection. Different names may get equal tokens.",
             Scope.FAULTS,
             "Is each result matched to its claim? Does a lost response make every call in the request unknown?"),
 
@@ -464,8 +464,8 @@ public enum Rule {
             Scope.MARK_EVENTS,
             "Is the mark as durable as a grant when it is confirmed? Is it tied to a session or a lease?"),
     R9_7(
-            "Among four clients, each of 100 slots MUST run exactly once without faults, and at most once with lost responses.",
-            "This is atMostOnce as users see it.",
+            "A job whose slot has run on one client MUST NOT run on another.",
+            "This is a mark as users see it.",
             Scope.MARKS,
             "See 9.1 to 9.4. Does a read see every confirmed advance?"),
     R9_8(

@@ -21,7 +21,6 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import java.util.stream.IntStream;
@@ -68,7 +67,8 @@ public final class RawPlayer {
             Supplier<Resource> resource) {
         this.scenario = scenario;
         this.stage = stage;
-        int last = scenario.steps().stream().mapToInt(Step::name).max().orElse(0);
+        int last = scenario.steps().stream().mapToInt(Step::name).max().orElse(0)
+                + (scenario.find(Kind.EXPIRE).isPresent() ? 1 : 0);
         // A Store need not cope with unusual names.
         List<String> similar = scenario.find(Kind.NAMES)
                 .filter(step -> scenario.find(Kind.EVICT, Kind.HOLD_UP).isEmpty())
@@ -199,10 +199,14 @@ public final class RawPlayer {
         caller.acquire(caller.attempt(2, name, longLease));
     }
 
-    private void expire(int client, String name) throws InterruptedException {
-        Duration brief = Delays.fit(lease.dividedBy(10), guarantees);
-        caller.acquire(caller.attempt(client, name, brief));
-        clock.sleepUntil(clock.now() + freed(brief));
+    /** A second claim, on a spare name, shows when the store has ended the first. */
+    private void expire(int client, String name) {
+        String spare = observer.names().get(observer.names().size() - 1);
+        for (String each : List.of(name, spare)) {
+            caller.acquire(caller.attempt(client, each, Delays.fit(lease.dividedBy(10), guarantees)));
+        }
+        ClaimAttempt next = caller.attempt(1, spare, longLease);
+        caller.keep(next, acquireWhenFree(next));
     }
 
     private void playCut(Step how, Step step, Faults faults) throws InterruptedException {
@@ -234,12 +238,17 @@ public final class RawPlayer {
     /** Retries until the lease, and a quarantine after it, must have ended. A refusal leaves nothing of the owner. */
     private Event acquireWhenFree(ClaimAttempt rival) {
         long latest = clock.now() + 2 * guarantees.freedWithin(lease).toNanos() + part(1000);
-        for (long pause = part(900); ; pause = part(50)) {
+        while (true) {
             Event event = caller.tryAsRival(rival);
             if (event.outcome() != Outcome.REFUSED || clock.now() > latest) {
                 return event;
             }
-            LockSupport.parkNanos(pause);
+            try {
+                clock.sleepUntil(clock.now() + part(100));
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                return event;
+            }
         }
     }
 
