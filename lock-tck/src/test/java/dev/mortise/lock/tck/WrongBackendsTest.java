@@ -209,7 +209,7 @@ class WrongBackendsTest {
         // These bugs break a neighbouring rule just as often, or in the same call.
         assertThat(misled)
                 .containsOnly(
-                        entry(Wrong.REFUSES_NOW_AND_THEN, Rule.R1_3),
+                        entry(Wrong.REFUSES_NOW_AND_THEN, Rule.R3_1),
                         entry(Wrong.RELEASE_UNSEEN, Rule.R3_1),
                         entry(Wrong.RENEW_IGNORES_OWNER, Rule.R2_3),
                         entry(Wrong.RELEASE_ALWAYS_TRUE, Rule.R2_1),
