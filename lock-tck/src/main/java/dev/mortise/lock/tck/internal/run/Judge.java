@@ -124,14 +124,20 @@ record Judge(
                 : Cuts.ruleOf(scenario, how, scenario.steps().get(step).kind());
         // A delay can start a quarantine, and a plain lock cannot undo an attempt. Only safety counts then.
         boolean safetyOnly = plain || how.kind() == Kind.STALL;
-        List<Finding> found = check(history.without(e -> safetyOnly && isRefusal(e))).findings().stream()
-                .filter(finding -> !plain || finding.rule() == Rule.R1_1)
-                .map(finding -> new Finding(
-                        rule,
-                        "after '" + how + "; " + scenario.steps().get(step) + "', " + finding.what(),
-                        "",
-                        finding.call()))
-                .toList();
+        // So can a series of lost responses, whose last acquire comes after it.
+        boolean series = rule == Rule.R7_13 && clients.guarantees().quarantines();
+        Event last = history.events().get(history.events().size() - 1);
+        List<Finding> found =
+                check(history.without(e -> isRefusal(e) && (safetyOnly || (series && !e.equals(last)))))
+                        .findings()
+                        .stream()
+                        .filter(finding -> !plain || finding.rule() == Rule.R1_1)
+                        .map(finding -> new Finding(
+                                rule,
+                                "after '" + how + "; " + scenario.steps().get(step) + "', " + finding.what(),
+                                "",
+                                finding.call()))
+                        .toList();
         return new Played(history, new Verdict(found, Map.of(rule, 1)));
     }
 

@@ -1,5 +1,6 @@
 package dev.mortise.lock.tck.internal.run;
 
+import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.internal.model.History;
 import dev.mortise.lock.tck.internal.model.History.Finding;
@@ -16,6 +17,17 @@ public record Trials(Store store, Settings settings, Clients clients, ProxyContr
     public interface Body {
         /** Returns how many cases it tried. */
         int run(Trial trial) throws Exception;
+    }
+
+    /** For a rule that says nothing about exceptions. Rule 0.4 reports those of a healthy store. */
+    public static Body ignoringFailures(Body body) {
+        return trial -> {
+            try {
+                return body.run(trial);
+            } catch (LockStoreException e) {
+                return 0;
+            }
+        };
     }
 
     public Trial open() {

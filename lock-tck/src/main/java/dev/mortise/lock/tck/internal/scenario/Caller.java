@@ -440,6 +440,12 @@ final class Caller {
                 .flatMap(each -> Stream.ofNullable(each.grant));
     }
 
+    boolean hasShortClaimInDoubt() {
+        return tries.values().stream()
+                .flatMap(List::stream)
+                .anyMatch(each -> each.unanswered && each.claim.lease().equals(lease));
+    }
+
     boolean isLatest(Grant grant) {
         return last(granted(grant.name()), 0)
                 .filter(latest -> grant.equals(latest.grant))

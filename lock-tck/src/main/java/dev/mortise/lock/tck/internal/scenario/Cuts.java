@@ -30,12 +30,14 @@ public final class Cuts {
             "adopt-again 0 a; adopt-second 2 a; renew 0 a; holder 2 a; acquire-long 1 a;"
                     + " release 0 a; release 0 a 1; release 0 a; renew 2 a; release 2 a; acquire-long 2 a; renew 1 a; mark 2 a";
 
-    /** Rule 7.13: a series that is left to expire, and one that is released. */
-    private static final String EXPIRING_SERIES = "cut 0; acquire 0 a; cut 0; acquire-long 2 a; release 2 a;"
-            + " cut 0; acquire 0 a; wait 700; acquire-long 1 a; wait 500; acquire-long 1 a; check";
+    /** Rule 7.13: a series that is left to expire, and one that is released. A first release may fail. */
+    private static final String EXPIRING_SERIES =
+            "cut 0; acquire 0 a; cut 0; acquire-long 2 a; release 2 a; release 2 a;"
+                    + " cut 0; acquire 0 a; wait 700; acquire-long 1 a; check";
 
-    private static final String RELEASED_SERIES = "cut 0; acquire-long 0 a; cut 0; acquire-long 2 a;"
-            + " cut 0; acquire-long 0 a; release 0 a; release 2 a; release 0 a 1; acquire-long 1 a";
+    private static final String RELEASED_SERIES =
+            "cut 0; acquire-long 0 a; cut 0; acquire-long 2 a; cut 0; acquire-long 0 a;"
+                    + "release 0 a; release 2 a; release 0 a 1;".repeat(2) + "acquire-long 1 a";
 
     /** In a script, {@code @} is the client that has the claim. A star makes a lease long, unless a delay is to outlast it. */
     private enum State {
@@ -75,10 +77,11 @@ public final class Cuts {
             }
         }
         if (kinds.contains(Kind.ADVANCE)) {
-            all.add(new Call(State.MARKED, new Step(Kind.ADVANCE, 0, 0, MarkModel.Move.FROM_BELOW.ordinal())));
+            // An advance from below the mark is refused.
+            all.add(new Call(State.MARKED, Step.parse("advance 0 a 1")));
         }
-        // A lost response may start a quarantine.
-        for (String series : quarantines ? List.of(RELEASED_SERIES) : List.of(RELEASED_SERIES, EXPIRING_SERIES)) {
+        // The first check may start a quarantine.
+        for (String series : List.of(RELEASED_SERIES, EXPIRING_SERIES + (quarantines ? "; check" : ""))) {
             all.add((player, proxied) -> player.play(Scenario.parse("a series of lost responses", series)));
         }
         return all;
@@ -131,7 +134,7 @@ public final class Cuts {
                 case ACQUIRE -> cut + "; acquire* 0 a";
                 case ADOPT -> cut + "; adopt* 0 a";
                 case RENEW_ALL -> "acquire-long 0 b; " + cut + "; " + step;
-                case ADVANCE -> cut + "; " + step + "; advance 0 a " + MarkModel.Move.REPEAT.ordinal();
+                case ADVANCE -> cut + "; " + step + "; advance 0 a 3"; // Repeats the call.
                 default -> cut + "; " + step;
             };
             String script =

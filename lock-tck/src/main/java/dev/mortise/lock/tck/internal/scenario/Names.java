@@ -108,13 +108,12 @@ public final class Names {
                     prefix + "\u00e9".repeat(room / 2),
                     prefix + "\ud83d\udd12".repeat(room / 4)));
         }
-        substitutes()
-                .forEach(marks -> all.add(
-                        marks.stream().map(mark -> prefix + "n" + mark + "0").toList()));
-        if (alone) {
-            // The first two of each group have the same PostgreSQL hashtext.
-            all.add(List.of("n744", "n171856", "\u0000"));
-            all.add(List.of("n48966", "n117568", " "));
+        // Without a prefix, the first two of each group have the same PostgreSQL hashtext.
+        String start = alone ? "" : prefix;
+        all.add(List.of(start + "n744", start + "n171856", start + "\u0000"));
+        all.add(List.of(start + "n48966", start + "n117568", start + " "));
+        for (List<String> marks : substitutes()) {
+            all.add(marks.stream().map(mark -> prefix + "n" + mark + "0").toList());
         }
         return all;
     }

@@ -175,7 +175,7 @@ public final class RawPlayer {
             clock.sleepUntil(next);
             shortHolders(now).forEach(grant -> probe(grant.name()));
         }
-        if (!shortHolders(now).isEmpty()) {
+        if (!shortHolders(now).isEmpty() || caller.hasShortClaimInDoubt()) {
             sleepUntil(latest, 1);
         }
         for (String name : usedNames()) {

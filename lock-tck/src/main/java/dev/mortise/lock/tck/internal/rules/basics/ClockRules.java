@@ -1,12 +1,8 @@
 package dev.mortise.lock.tck.internal.rules.basics;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
-import dev.mortise.lock.spi.Grant;
-import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
-import dev.mortise.lock.spi.Renewal;
 import dev.mortise.lock.tck.internal.model.Event;
 import dev.mortise.lock.tck.internal.model.History;
 import dev.mortise.lock.tck.internal.model.History.Finding;
@@ -21,12 +17,16 @@ import dev.mortise.lock.tck.internal.run.Trials;
 import dev.mortise.lock.tck.internal.scenario.Scenario;
 import java.io.File;
 import java.io.IOException;
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Proxy;
 import java.time.Duration;
-import java.util.Collection;
 import java.util.List;
 import java.util.Locale;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.TimeZone;
+import java.util.concurrent.Callable;
 import java.util.stream.Stream;
 
 /** Tests rules 3.9 and 3.10, with two clients whose time zones and locales, or whose wall clocks, differ. */
@@ -100,7 +100,7 @@ public final class ClockRules {
         if (!trial.settings().alone() && !(trial.store() instanceof PlainStore)) {
             throw new Untestable("this run starts no client processes");
         }
-        return List.of(new InZone(0, trial), new InZone(1, trial));
+        return List.of(inZone(0, trial), inZone(1, trial));
     }
 
     private static List<LockBackend> withOtherClocks(Trial trial) throws Exception {
@@ -167,64 +167,32 @@ public final class ClockRules {
         return clients;
     }
 
-    /** A client in this JVM, which has another default time zone and locale during each of the client's calls. */
-    private static final class InZone implements LockBackend {
-        private interface Call<T, E extends Exception> {
-            T run() throws E;
-        }
-
-        private final int number;
-        private final LockBackend client;
-
-        InZone(int number, Trial trial) {
-            this.number = number;
-            client = call(trial::connect);
-        }
-
-        private <T, E extends Exception> T call(Call<T, E> call) throws E {
-            synchronized (InZone.class) {
-                TimeZone zone = TimeZone.getDefault();
-                Locale locale = Locale.getDefault();
-                Locale format = Locale.getDefault(Locale.Category.FORMAT);
-                TimeZone.setDefault(TimeZone.getTimeZone(ZONES.get(number)));
-                Locale.setDefault(Locale.forLanguageTag(LANGUAGES.get(number)));
-                try {
-                    return call.run();
-                } finally {
-                    TimeZone.setDefault(zone);
-                    Locale.setDefault(locale);
-                    Locale.setDefault(Locale.Category.FORMAT, format);
-                }
+    /** A client in this JVM, which has another default time zone and locale during each of its calls. */
+    private static LockBackend inZone(int number, Trial trial) throws Exception {
+        LockBackend client = callInZone(number, trial::connect);
+        InvocationHandler calls = (proxy, method, arguments) -> {
+            try {
+                return callInZone(number, () -> method.invoke(client, arguments));
+            } catch (InvocationTargetException e) {
+                throw Objects.requireNonNull(e.getCause());
             }
-        }
+        };
+        return (LockBackend)
+                Proxy.newProxyInstance(LockBackend.class.getClassLoader(), new Class<?>[] {LockBackend.class}, calls);
+    }
 
-        @Override
-        public Guarantees guarantees() {
-            return client.guarantees();
+    private static synchronized <T> T callInZone(int number, Callable<T> call) throws Exception {
+        TimeZone zone = TimeZone.getDefault();
+        Locale locale = Locale.getDefault();
+        Locale format = Locale.getDefault(Locale.Category.FORMAT);
+        TimeZone.setDefault(TimeZone.getTimeZone(ZONES.get(number)));
+        Locale.setDefault(Locale.forLanguageTag(LANGUAGES.get(number)));
+        try {
+            return call.call();
+        } finally {
+            TimeZone.setDefault(zone);
+            Locale.setDefault(locale);
+            Locale.setDefault(Locale.Category.FORMAT, format);
         }
-
-        @Override
-        public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
-            return call(() -> client.acquire(claim, patience));
-        }
-
-        @Override
-        public Renewal renew(Collection<Grant> grants) {
-            return call(() -> client.renew(grants));
-        }
-
-        @Override
-        public boolean release(Claim claim) {
-            return call(() -> client.release(claim));
-        }
-
-        @Override
-        public Optional<Grant> adopt(Grant held, Claim heir) {
-            return call(() -> client.adopt(held, heir));
-        }
-
-        /** The trial closes the client. */
-        @Override
-        public void close() {}
     }
 }

@@ -51,16 +51,13 @@ public final class GrantTrials {
         } finally {
             block.get().close();
         }
-        boolean both;
-        try {
-            both = Parallel.result(acquire).isPresent()
-                    && Parallel.result(renewal).live().stream().anyMatch(grant -> !overdue(grant));
-        } catch (LockStoreException e) {
-            return 0; // A blocked request may time out.
-        }
+        boolean granted = Parallel.result(acquire).isPresent();
+        boolean renewed = Parallel.result(renewal).live().stream().anyMatch(grant -> !overdue(grant));
         other.release(rival);
         one.release(held.claim());
-        require(!both, "a renewal and another client's acquire waited in the store, and both succeeded");
+        require(
+                !(granted && renewed),
+                "a renewal and another client's acquire waited in the store, and both succeeded");
         return 1;
     }
 

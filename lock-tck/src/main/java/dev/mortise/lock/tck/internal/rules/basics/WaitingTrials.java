@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 
 /** Chapter 4: one client holds a lock, and another waits for it. */
 public final class WaitingTrials {
@@ -104,7 +105,6 @@ public final class WaitingTrials {
                 2 * trial.guarantees().freedWithin(trial.lease()).toNanos());
         test.one.release(held);
         Grant grant = await(waiter, test.limit.multipliedBy(2), "a wait for a released lock");
-        test.releaseLater(test.other, grant.claim());
         Renewal renewal = test.other.renew(List.of(grant));
         require(renewal.ended().isEmpty() || overdue(grant), "the grant after a long wait had already ended");
         Grant live = renewal.live().isEmpty() ? grant : renewal.live().get(0);
@@ -218,9 +218,10 @@ public final class WaitingTrials {
     /** Waits as the engine does, until it gets the lock or the trial ends. One acquire outlasts every time limit. */
     private Future<Grant> startWaiter(String name, Duration lease, boolean releases) {
         Duration patience = limit.multipliedBy(2).plus(trial.guarantees().freedWithin(trial.lease()));
+        AtomicReference<Claim> latest = new AtomicReference<>(Trial.claim(name, lease));
         Future<Grant> waiter = start(() -> {
-            while (true) {
-                Claim claim = Trial.claim(name, lease);
+            for (; ; latest.set(Trial.claim(name, lease))) {
+                Claim claim = latest.get();
                 Attempt attempt = other.acquire(claim, patience);
                 if (attempt.grant().isPresent()) {
                     if (releases) {
@@ -231,6 +232,7 @@ public final class WaitingTrials {
                 TimeUnit.NANOSECONDS.sleep(Math.min(attempt.pause().toNanos(), limit.toNanos()));
             }
         });
+        trial.closeLater(() -> other.release(latest.get()));
         trial.closeLater(() -> waiter.cancel(true));
         return waiter;
     }
