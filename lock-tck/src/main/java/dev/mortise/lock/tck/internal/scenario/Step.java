@@ -56,13 +56,6 @@ public record Step(Kind kind, int client, int name, int amount) {
         RACE("n"),
         /** An administrator ends the claim. */
         EVICT("n"),
-        /** Acquires with a brief lease, and waits until that claim has expired. */
-        EXPIRE("cn"),
-        /**
-         * Tries to acquire each lock shortly before its short lease ends. Then waits beyond those leases, and reads and
-         * tries every lock.
-         */
-        CHECK(""),
         WAIT("a"),
         /**
          * Waits for the lease that ends first: until {@code -amount} before its end if the amount is negative,
@@ -100,6 +93,13 @@ public record Step(Kind kind, int client, int name, int amount) {
          * acquires the lock as soon as it is free. The first request of a read is delayed until the call gives up.
          */
         STALL("a"),
+        /** Acquires with a brief lease, and waits until that claim has expired. */
+        EXPIRE("cn"),
+        /**
+         * Tries to acquire each lock shortly before its short lease ends. Then waits beyond those leases, and reads and
+         * tries every lock.
+         */
+        CHECK(""),
 
         // The remaining kinds apply only to clients with an engine.
         /** Kills the client's process and starts a replacement. */

@@ -3,6 +3,7 @@ package dev.mortise.lock.tck.internal.scenario;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.tck.Fault;
+import dev.mortise.lock.tck.internal.run.Settings;
 import dev.mortise.lock.tck.internal.scenario.Step.Kind;
 import java.util.EnumSet;
 import java.util.List;
@@ -46,7 +47,7 @@ class ScenarioGeneratorTest {
 
     @Test
     void defaultRunCoversEveryLengthAndBackendCall() {
-        List<Scenario> all = calls.generate(1, 120);
+        List<Scenario> all = calls.generate(1, Settings.SCENARIOS);
         assertThat(all)
                 .extracting(scenario -> scenario.steps().size())
                 .containsOnly(3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16);
