@@ -32,8 +32,8 @@ public final class Cuts {
 
     /** Rule 7.13: a series that is left to expire, and one that is released. A first release may fail. */
     private static final String EXPIRING_SERIES =
-            "cut 0; acquire 0 a; cut 0; acquire-long 2 a; release 2 a; release 2 a;"
-                    + " cut 0; acquire 0 a; wait 700; acquire-long 1 a; check";
+            "cut 0; acquire 0 a; cut 0; acquire-long 2 a; release 2 a; release 2 a;" + " cut 0; acquire 0 a;"
+                    + "wait 600; acquire-long 1 a;".repeat(4) + "check";
 
     private static final String RELEASED_SERIES =
             "cut 0; acquire-long 0 a; cut 0; acquire-long 2 a; cut 0; acquire-long 0 a;"
