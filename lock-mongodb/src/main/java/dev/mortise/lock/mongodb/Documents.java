@@ -53,15 +53,19 @@ final class Documents {
     static Document grantTo(Claim claim, Duration lease) {
         long millis = lease.toMillis();
         Document until = op("$add", NOW, millis);
-        Document micros = op("$multiply", op("$toLong", NOW), 1000);
         return op(
                 "$cond",
                 op("$and", ownedBy(claim), op("$gte", "$until", NOW)),
                 new Document("lease", op("$max", "$lease", millis)).append("until", op("$max", "$until", until)),
-                new Document("owner", literal(claim.owner()))
-                        .append("lease", millis)
-                        .append("until", until)
-                        .append("token", op("$max", op("$add", "$token", 1), micros)));
+                newGrant(claim, lease));
+    }
+
+    static Document newGrant(Claim claim, Duration lease) {
+        Document micros = op("$multiply", op("$toLong", NOW), 1000);
+        return new Document("owner", literal(claim.owner()))
+                .append("lease", lease.toMillis())
+                .append("until", op("$add", NOW, lease.toMillis()))
+                .append("token", op("$max", op("$add", "$token", 1), micros));
     }
 
     /**

@@ -41,7 +41,7 @@ import org.bson.Document;
 import org.bson.conversions.Bson;
 
 /** Locks in MongoDB: one document per name, and one conditional write per call. */
-final class MongoBackend implements LockBackend {
+class MongoBackend implements LockBackend {
     /** A wall clock ends leases, so a clock step is not survived, and the level is not {@code CONSENSUS}. */
     static final Guarantees GUARANTEES = Guarantees.builder(Consistency.DATABASE)
             .exclusionSurvives(allBut(StoreEvent.STORE_CLOCK_STEP, StoreEvent.RESTART_WITHOUT_DATA))
@@ -93,13 +93,17 @@ final class MongoBackend implements LockBackend {
 
     @Override
     public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
-        long deadline = requests.deadline();
-        if (!acquires.tryAcquire(context.callTimeout().toNanos() / 3 * 2, NANOSECONDS)) {
+        return acquire(claim, requests.deadline());
+    }
+
+    final Attempt acquire(Claim claim, long deadline) throws InterruptedException {
+        if (!acquires.tryAcquire(
+                deadline - System.nanoTime() - context.callTimeout().toNanos() / 4, NANOSECONDS)) {
             throw LockStoreException.transientFailure(
                     toString(),
                     "acquire " + claim + ": timed out behind others",
                     "look for a slow server",
-                    false,
+                    true, // An earlier request for this claim may have taken the lock.
                     null);
         }
         try {
@@ -125,7 +129,10 @@ final class MongoBackend implements LockBackend {
 
     @Override
     public boolean release(Claim claim) {
-        long deadline = requests.deadline();
+        return release(claim, requests.deadline());
+    }
+
+    final boolean release(Claim claim, long deadline) {
         String operation = "release " + Claim.printable(claim.name());
         if (requests.sendUninterruptibly(operation, deadline, database -> Documents.freeIfLive(database, claim))) {
             return true;
@@ -245,7 +252,7 @@ final class MongoBackend implements LockBackend {
                 database -> Documents.change(database, name, FREE, condition, fields));
     }
 
-    private static Duration lease(Claim claim) {
+    static Duration lease(Claim claim) {
         return Duration.ofMillis(claim.lease().plusNanos(999_999).toMillis());
     }
 

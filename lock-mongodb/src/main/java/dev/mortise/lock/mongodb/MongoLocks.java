@@ -26,6 +26,6 @@ public final class MongoLocks {
         String store = "MongoDB database " + database.getName();
         Driver.requireTimeouts(store);
         MongoDatabase configured = Requests.forLocks(database);
-        return new MongoBackend(new Requests(store, () -> configured, context.callTimeout()), context).checked();
+        return new CombiningBackend(new Requests(store, () -> configured, context.callTimeout()), context).checked();
     }
 }

@@ -28,6 +28,6 @@ public final class MongoProvider implements BackendProvider {
         Driver.requireTimeouts(uri.toString());
         Requests requests =
                 new Requests(uri.toString(), new UriClient(uri, context.callTimeout()), context.callTimeout());
-        return new MongoBackend(requests, context).checked();
+        return new CombiningBackend(requests, context).checked();
     }
 }

@@ -1,4 +1,4 @@
-/** Locks in MongoDB. The module uses only Mortise's public API, and is the model for authors of backends. */
+/** Locks in MongoDB, and the model for authors of backends. Only the class that combines calls uses internal API. */
 @NullMarked
 package dev.mortise.lock.mongodb;
 

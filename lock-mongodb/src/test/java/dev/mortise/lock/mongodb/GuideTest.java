@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.regex.Pattern;
 import javax.tools.ToolProvider;
 import org.junit.jupiter.api.Test;
@@ -18,6 +20,23 @@ class GuideTest {
         Path source = Files.writeString(folder.resolve("MyBackendTest.java"), block);
         assertThat(block).contains("MongoProvider");
         assertThat(ToolProvider.getSystemJavaCompiler().run(null, null, null, "-proc:none", source.toString()))
+                .isZero();
+    }
+
+    @Test
+    void theModuleCompilesWithoutCombining(@TempDir Path folder) throws IOException {
+        List<String> arguments = new ArrayList<>(List.of("-proc:none"));
+        try (var files = Files.newDirectoryStream(Path.of("src/main/java/dev/mortise/lock/mongodb"))) {
+            for (Path file : files) {
+                String source = Files.readString(file).replace("new CombiningBackend", "new MongoBackend");
+                if (!file.endsWith("CombiningBackend.java")) {
+                    assertThat(source).doesNotContain("CombiningBackend");
+                    arguments.add(Files.writeString(folder.resolve(file.getFileName()), source)
+                            .toString());
+                }
+            }
+        }
+        assertThat(ToolProvider.getSystemJavaCompiler().run(null, null, null, arguments.toArray(String[]::new)))
                 .isZero();
     }
 

@@ -62,8 +62,13 @@ class MongoStore implements Store, Faults {
 
     @Override
     public LockBackend connect(Duration callTimeout) {
-        return new MongoProvider()
-                .open(StoreUri.parse(uri().orElseThrow(), Map.of()), BackendContext.of(System::nanoTime, callTimeout));
+        return alwaysCombining(uri().orElseThrow(), callTimeout);
+    }
+
+    /** A backend that combines even two concurrent calls, so that a test needs no heavy load. */
+    static LockBackend alwaysCombining(String uri, Duration callTimeout) {
+        Requests requests = new Requests(uri, new UriClient(StoreUri.parse(uri, Map.of()), callTimeout), callTimeout);
+        return new CombiningBackend(requests, BackendContext.of(System::nanoTime, callTimeout), 0).checked();
     }
 
     @Override

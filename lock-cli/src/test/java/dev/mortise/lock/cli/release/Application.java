@@ -25,6 +25,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Properties;
+import java.util.concurrent.FutureTask;
+import java.util.stream.Stream;
 
 /**
  * A program that uses released API only. Its arguments are a store URI and options. It reads one command per line and
@@ -142,10 +144,23 @@ final class Application {
                 .invoke(locks.lock(name), slot, job);
     }
 
-    /** Rewrites the file under the lock, so that overlapping holders lose a line. */
-    private int appendTokens(int times, Path file) throws Exception {
+    private int appendTokens(int times, Path folder) throws Exception {
+        List<FutureTask<Integer>> threads;
+        try (Stream<Path> files = Files.list(folder)) {
+            threads = files.map(file -> new FutureTask<>(() -> appendTokensTo(file, times)))
+                    .toList();
+        }
+        threads.forEach(task -> new Thread(task).start());
+        for (FutureTask<Integer> task : threads) {
+            task.get();
+        }
+        return times;
+    }
+
+    /** Rewrites the file under the lock of its name, so that overlapping holders lose a line. */
+    private int appendTokensTo(Path file, int times) throws Exception {
         for (int i = 0; i < times; i++) {
-            locks.lock("plain-name").run(lease -> {
+            locks.lock(file.getFileName().toString()).run(lease -> {
                 String before = Files.readString(file);
                 Thread.sleep(2);
                 Files.writeString(file, before + lease.token() + "\n");

@@ -298,15 +298,22 @@ class MixedReleaseTest {
         assertThat(rival.call("release shared")).isEqualTo("true");
     }
 
+    /** Several names at once, so that the clients also combine their calls. */
     private void contend(ApplicationProcess old, ApplicationProcess current) throws IOException {
-        Path tokens = Files.createFile(folder.resolve("tokens"));
-        old.send("append 100 " + tokens);
-        current.send("append 100 " + tokens);
-        assertThat(List.of(old.response(), current.response())).containsOnly("100");
-        assertThat(Files.readAllLines(tokens).stream().map(Long::valueOf).toList())
-                .hasSize(200)
-                .doesNotHaveDuplicates()
-                .isSorted();
+        Path files = Files.createDirectory(folder.resolve("tokens"));
+        List<Path> tokens = new ArrayList<>();
+        for (int i = 0; i < 16; i++) {
+            tokens.add(Files.createFile(files.resolve("name-" + i)));
+        }
+        old.send("append 20 " + files);
+        current.send("append 20 " + files);
+        assertThat(List.of(old.response(), current.response())).containsOnly("20");
+        for (Path file : tokens) {
+            assertThat(Files.readAllLines(file).stream().map(Long::valueOf).toList())
+                    .hasSize(40)
+                    .doesNotHaveDuplicates()
+                    .isSorted();
+        }
     }
 
     private static void shareTheFence(ApplicationProcess old, ApplicationProcess current) throws IOException {

@@ -1,0 +1,193 @@
+package dev.mortise.lock.mongodb;
+
+import static com.mongodb.client.model.Filters.eq;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import com.mongodb.client.MongoCollection;
+import com.mongodb.client.model.Updates;
+import dev.mortise.lock.Holds;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.RealTime;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.tck.TcpProxy;
+import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Optional;
+import java.util.UUID;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import java.util.function.BooleanSupplier;
+import java.util.stream.Stream;
+import org.bson.Document;
+import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.Test;
+
+/** Puts chosen calls into one batch, which the kit's concurrent calls do only by chance. */
+@RealTime
+class CombiningTest {
+    private static final Duration LONG = Duration.ofMinutes(2);
+
+    @AutoClose
+    private static final MongoServer SERVER = MongoServer.primary();
+
+    private final MongoCollection<Document> documents = MongoStore.locksIn(SERVER);
+    private final List<Thread> callers = new ArrayList<>();
+
+    @AutoClose
+    private final TcpProxy network = new TcpProxy(SERVER.port());
+
+    @AutoClose
+    private final LockBackend backend = MongoStore.alwaysCombining("mongodb://127.0.0.1:" + network.port(), LONG);
+
+    private interface Call<T> {
+        T of(Claim claim) throws InterruptedException;
+    }
+
+    CombiningTest() throws IOException {}
+
+    private static Claim claim() {
+        return Claim.of("$" + UUID.randomUUID(), "$owner" + UUID.randomUUID(), LONG);
+    }
+
+    private Optional<Grant> acquire(Claim claim) throws InterruptedException {
+        return backend.acquire(claim, Duration.ZERO).grant();
+    }
+
+    private Claim held() throws InterruptedException {
+        return acquire(claim()).orElseThrow().claim();
+    }
+
+    private Claim endingIn(Duration rest) throws InterruptedException {
+        Claim claim = held();
+        documents.updateOne(eq(claim.name()), Updates.set("until", Instant.now().plus(rest)));
+        return claim;
+    }
+
+    /** Three other calls occupy the caller's own thread and both senders, so these wait for one batch. */
+    private <T> List<Future<T>> queue(Call<T> call, List<Claim> claims) {
+        network.requests(TcpProxy.Mode.HOLD);
+        List<Future<T>> results = new ArrayList<>();
+        for (Claim claim : Stream.concat(Stream.of(claim(), claim(), claim()), claims.stream())
+                .toList()) {
+            FutureTask<T> task = new FutureTask<>(() -> call.of(claim));
+            Thread caller = new Thread(task);
+            caller.start();
+            callers.add(caller);
+            await().until(() -> Arrays.toString(caller.getStackTrace()).contains("Combiner.call"));
+            results.add(task);
+        }
+        return results.subList(3, results.size());
+    }
+
+    private <T> List<T> results(List<Future<T>> calls) throws Exception {
+        network.requests(TcpProxy.Mode.PASS);
+        List<T> results = new ArrayList<>();
+        for (Future<T> call : calls) {
+            results.add(call.get());
+        }
+        return results;
+    }
+
+    private static AutoCloseable failing(String command, String how) {
+        SERVER.command(Document.parse("{configureFailPoint: 'failCommand', mode: 'alwaysOn', data: {failCommands: ['"
+                + command + "'], " + how + "}}"));
+        return () -> SERVER.command(Document.parse("{configureFailPoint: 'failCommand', mode: 'off'}"));
+    }
+
+    @Test
+    void eachAcquireGetsItsOwnResultAlthoughTheResponseIsLost() throws Exception {
+        Grant before = acquire(claim()).orElseThrow();
+        backend.release(before.claim());
+        documents.updateOne(eq(before.name()), Updates.inc("token", 3_600_000_000L));
+        Claim fresh = claim();
+        Claim batched = claim();
+        Claim repeated = endingIn(Duration.ofSeconds(50));
+        List<Claim> claims = List.of(
+                fresh,
+                Holds.claim(before.name(), LONG),
+                Holds.claim(endingIn(Duration.ofSeconds(-1)).name(), LONG),
+                repeated,
+                Holds.claim(held().name(), LONG),
+                Holds.claim(fresh.name(), LONG),
+                batched);
+        List<Future<Optional<Grant>>> calls = queue(this::acquire, claims);
+        BooleanSupplier lost = network.loseReplyTo(request -> request.contains(before.name()));
+
+        List<Optional<Grant>> grants = results(calls);
+
+        assertThat(lost.getAsBoolean()).isTrue();
+        assertThat(grants).map(Optional::isPresent).containsExactly(true, true, true, true, false, false, true);
+        assertThat(documents.find(eq(batched.name())).first())
+                .as("only a lone call writes this")
+                .doesNotContainKey("at");
+        assertThat(grants.get(1).orElseThrow().token()).isEqualTo(before.token() + 3_600_000_001L);
+        grants.stream()
+                .flatMap(Optional::stream)
+                .forEach(grant -> assertThat(backend.holder(grant.name())).hasValueSatisfying(holder -> {
+                    assertThat(holder.owner()).isEqualTo(grant.owner());
+                    assertThat(holder.token()).isEqualTo(grant.token());
+                    assertThat(holder.rest()).isGreaterThan(Duration.ofMinutes(1));
+                }));
+    }
+
+    @Test
+    void eachReleaseGetsItsOwnResultAlthoughInterrupted() throws Exception {
+        Claim live = held();
+        Claim released = held();
+        backend.release(released);
+        Claim others = held();
+        List<Claim> claims = List.of(
+                live, held(), live, released, endingIn(Duration.ofSeconds(-1)), Holds.claim(others.name(), LONG));
+        List<Future<Boolean>> calls = queue(backend::release, claims);
+        callers.forEach(Thread::interrupt);
+
+        assertThat(results(calls)).containsExactly(true, true, false, false, false, false);
+        assertThat(documents.find(eq(live.name())).first())
+                .containsEntry("owner", "")
+                .containsKey("freed");
+        assertThat(backend.holder(others.name())).isPresent();
+    }
+
+    @Test
+    @SuppressWarnings("try")
+    void aReleaseWhoseEvidenceIsGoneReportsNoLoss() throws Exception {
+        Claim live = held();
+        List<Future<Boolean>> calls = queue(backend::release, List.of(live, claim()));
+        try (AutoCloseable slow = failing("find", "blockConnection: true, blockTimeMS: 3000")) {
+            network.requests(TcpProxy.Mode.PASS);
+            Document freed = new Document("_id", live.name()).append("owner", "");
+            await().atMost(LONG)
+                    .until(() ->
+                            documents.updateOne(freed, Updates.set("freed", 1)).getMatchedCount() == 1);
+        }
+        assertUnknown(calls.get(0));
+    }
+
+    @Test
+    @SuppressWarnings("try")
+    void writesWithoutAMajorityDecideNothing() throws Exception {
+        List<Claim> held = List.of(held(), held());
+        try (AutoCloseable minority = failing("update", "writeConcernError: {code: 100, errmsg: 'too few members'}")) {
+            List<Future<?>> calls = new ArrayList<>(queue(
+                    this::acquire, List.of(claim(), Holds.claim(held.get(0).name(), LONG))));
+            calls.addAll(queue(backend::release, held));
+            network.requests(TcpProxy.Mode.PASS);
+            calls.forEach(CombiningTest::assertUnknown);
+        }
+    }
+
+    private static void assertUnknown(Future<?> call) {
+        assertThatThrownBy(call::get).cause().isInstanceOfSatisfying(LockStoreException.class, e -> {
+            assertThat(e.isTransient()).isTrue();
+            assertThat(e.mayHaveTakenEffect()).isTrue();
+        });
+    }
+}
