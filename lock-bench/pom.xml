@@ -139,10 +139,6 @@
       <groupId>org.hdrhistogram</groupId>
       <artifactId>HdrHistogram</artifactId>
     </dependency>
-    <dependency>
-      <groupId>com.samskivert</groupId>
-      <artifactId>jmustache</artifactId>
-    </dependency>
     <!-- The ZooKeeper server needs these on its class path. -->
     <dependency>
       <groupId>io.dropwizard.metrics</groupId>

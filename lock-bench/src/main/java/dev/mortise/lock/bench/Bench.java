@@ -4,11 +4,8 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
-import java.util.EnumMap;
-import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
@@ -23,33 +20,29 @@ final class Bench implements AutoCloseable {
      * @param jvm additional options for the measured JVMs
      */
     record Plan(
-            Set<Tier> tiers,
             Set<Scenario> scenarios,
             Set<Peer> peers,
             int rounds,
             Duration warmUp,
             Duration round,
             Duration idle,
-            List<String> jvm) {
-        Plan {
-            tiers = Set.copyOf(tiers);
-            scenarios = Set.copyOf(scenarios);
-            peers = Set.copyOf(peers);
-            jvm = List.copyOf(jvm);
-        }
-    }
+            List<String> jvm) {}
+
+    /** More rounds cannot change who is ahead by this factor. */
+    private static final double CLEAR_LEAD = 3;
 
     private final Plan plan;
     private final Consumer<String> progress;
     private final Results results = new Results();
-    private final List<WorkerGroup> groups = new CopyOnWriteArrayList<>();
+    private final List<WorkerProcess> workers = new CopyOnWriteArrayList<>();
     private final List<Servers> running = new CopyOnWriteArrayList<>();
-    private final Set<String> serverVersions = new LinkedHashSet<>();
+    private final List<DelayProxy> proxies = new CopyOnWriteArrayList<>();
     private volatile boolean closed;
 
     Bench(Plan plan, Consumer<String> progress) {
         this.plan = plan;
         this.progress = progress;
+        results.versions.add("Java " + System.getProperty("java.version"));
     }
 
     /** Returns the results so far, including the failure of any peer that failed. */
@@ -57,213 +50,111 @@ final class Bench implements AutoCloseable {
         return results;
     }
 
-    String serverVersion() {
-        return String.join(", ", serverVersions);
-    }
-
     /** Runs the plan's scenarios on one store. */
-    void run(Tier tier) throws InterruptedException {
-        runTimed(tier, 1, planned(Workload.ALONE, Workload.DISTINCT, Workload.ONE_NAME, Workload.TURNS));
-        runTimed(tier, Scenario.HAND_OFF.size, planned(Workload.HAND_OFF));
-        runBusy(tier, planned(Workload.BUSY));
-        runHeld(tier, planned(Workload.HOLD));
-        runQueues(tier, planned(Workload.QUEUE));
-        runRestart(tier, planned(Workload.RESTART));
+    void run(Tier tier) throws IOException, InterruptedException {
+        List<Scenario> scenarios = plan.scenarios.stream().sorted().toList();
+        runTimed(tier, scenarios.stream().filter(scenario -> !scenario.isHeld()).toList());
+        runHeld(tier, scenarios.stream().filter(Scenario::isHeld).toList());
     }
 
-    /**
-     * Measures the peers in turn, round by round, so that noise affects all alike. The scenarios share processes. The
-     * warm-up always runs on loopback, because a network allows too few operations for the JIT compiler.
-     */
-    private void runTimed(Tier tier, int processes, List<Scenario> scenarios) {
+    /** The scenarios share the servers, and each peer's process. */
+    private void runTimed(Tier tier, List<Scenario> scenarios) throws IOException {
         List<Peer> peers = peers(tier, scenarios);
         if (peers.isEmpty()) {
             return;
         }
-        Servers local = start(tier, Deployment.LOOPBACK);
-        Map<Peer, WorkerGroup> all = new EnumMap<>(Peer.class);
+        Servers servers = start(tier, true);
+        servers.ports().forEach(port -> proxies.add(new DelayProxy(port, Duration.ofMillis(1))));
+        List<Integer> remote = proxies.stream().map(DelayProxy::port).toList();
         for (Peer peer : peers) {
+            WorkerProcess worker = launch(peer);
             progress.accept(tier.title + ": warming up " + peer.title);
-            List<Scenario> own = scenarios.stream().filter(peer::takesPart).toList();
-            attempt(peer, own, () -> {
-                WorkerGroup group = launch(peer, processes, local, Deployment.LOOPBACK);
-                all.put(peer, group);
-                // The scenario with 32 threads gives the JIT compiler the most operations.
-                boolean many = processes == 1 && peer.takesPart(Scenario.DISTINCT);
-                warmUp(group, many ? Scenario.DISTINCT : own.get(0), plan.warmUp.dividedBy(2));
-                warmUp(group, own.get(0), plan.warmUp.dividedBy(2));
-            });
+            // Only many threads make enough calls for the JIT compiler. A floor has hardly any code to compile.
+            Scenario load = peer.takesPart(Scenario.BUSY) ? Scenario.BUSY : Scenario.ONE_THREAD;
+            attempt(peer, scenarios, () -> warmUp(worker, load, remote, plan.warmUp));
         }
-        Servers servers = local;
         for (Scenario scenario : scenarios) {
-            if (scenario.deployment == Deployment.NETWORK && servers == local) {
-                Servers remote = start(tier, Deployment.NETWORK);
-                all.forEach((peer, group) -> attempt(peer, scenarios, () -> group.connect(remote, Deployment.NETWORK)));
-                servers = remote;
-            }
-            Servers shared = servers;
-            runRounds(
-                    tier,
-                    scenario,
-                    (group, length) -> measure(group, scenario, shared, length),
-                    all.values().stream()
-                            .filter(group -> group.peer.takesPart(scenario))
-                            .toList());
+            runRounds(tier, scenario, servers, scenario == Scenario.HOT_LOCK ? servers.ports() : remote);
         }
         endAll();
     }
 
-    /** The peers share the servers, but each has its own proxies, which count its connections. */
-    private void runBusy(Tier tier, List<Scenario> scenarios) {
-        List<Peer> peers = peers(tier, scenarios);
-        if (peers.isEmpty()) {
-            return;
-        }
-        RemoteServers servers = (RemoteServers) start(tier, Deployment.NETWORK);
-        Map<Peer, RemoteServers> routes = new EnumMap<>(Peer.class);
-        List<WorkerGroup> taking = new ArrayList<>();
-        for (Peer peer : peers) {
-            progress.accept(tier.title + ": warming up " + peer.title);
-            RemoteServers route = servers.withOwnProxies();
-            routes.put(peer, route);
-            attempt(peer, scenarios, () -> {
-                WorkerGroup group = launch(peer, 1, route, Deployment.NETWORK);
-                taking.add(group);
-                warmUp(group, Scenario.BUSY_200, plan.warmUp);
-            });
-        }
-        for (Scenario scenario : scenarios) {
-            Round round = (group, length) -> {
-                RemoteServers route = Objects.requireNonNull(routes.get(group.peer));
-                int unused = route.takePeakConnections();
-                // With many threads, one request can take seconds.
-                Sample sample = measure(group, scenario, route, length.multipliedBy(scenario.size < 1000 ? 4 : 12));
-                sample.values().put(Measure.CONNECTIONS, (double) route.takePeakConnections());
-                return sample;
-            };
-            runRounds(tier, scenario, round, taking);
-        }
-        endAll();
-    }
-
-    private interface Round {
-        Sample measure(WorkerGroup group, Duration length) throws IOException;
-    }
-
-    private void runRounds(Tier tier, Scenario scenario, Round each, List<WorkerGroup> taking) {
-        for (WorkerGroup group : taking) {
-            attempt(group.peer, List.of(scenario), () -> warmUp(group, scenario, shortWarmUp()));
-        }
-        for (int round = 1; round <= plan.rounds; round++) {
-            progress.accept(tier.title + " " + scenario + ": round " + round + " of " + plan.rounds);
-            String suffix = "-" + scenario.letter + round;
-            List<WorkerGroup> order = new ArrayList<>(taking);
-            Collections.rotate(order, -round);
-            for (WorkerGroup group : order) {
-                attempt(group.peer, List.of(scenario), () -> {
-                    group.ready(scenario, group.peer.name() + suffix);
-                    Sample sample = each.measure(group, plan.round);
-                    group.finish();
-                    add(group.peer, scenario, sample);
-                });
+    /** Measures the peers in turn, round by round, so that noise affects all alike. */
+    private void runRounds(Tier tier, Scenario scenario, Servers servers, List<Integer> ports) {
+        List<WorkerProcess> order = new ArrayList<>(workers);
+        order.removeIf(worker -> !worker.peer.takesPart(scenario));
+        // With 2,000 threads, even the shortest warm-up would take as long as a round.
+        if (scenario != Scenario.BUSY_2000) {
+            for (WorkerProcess worker : order) {
+                attempt(
+                        worker.peer,
+                        List.of(scenario),
+                        () -> warmUp(worker, scenario, ports, plan.warmUp.dividedBy(3)));
             }
         }
-    }
-
-    /**
-     * The peers acquire their locks one after another, and then all hold at once. Each has its own servers, so that
-     * every request can be attributed to one peer.
-     */
-    private void runHeld(Tier tier, List<Scenario> scenarios) throws InterruptedException {
-        List<Runnable> holders = new ArrayList<>();
-        for (Scenario scenario : scenarios) {
-            for (Peer peer : peers(tier, List.of(scenario))) {
-                progress.accept(tier.title + " " + scenario + ": starting " + peer.title);
-                Servers own = start(tier, Deployment.LOOPBACK);
-                attempt(peer, List.of(scenario), () -> {
-                    WorkerGroup group = launch(peer, 1, own, Deployment.LOOPBACK);
-                    warmUp(group, Scenario.DISTINCT, shortWarmUp());
-                    group.ready(scenario, peer.name());
-                    holders.add(() -> attempt(peer, List.of(scenario), () -> {
-                        Sample sample = measure(group, scenario, own, plan.idle);
-                        sample.values().putAll(group.finish());
-                        add(peer, scenario, sample);
-                    }));
+        int rounds = order.isEmpty() ? 0 : scenario.rounds(plan.rounds);
+        for (int round = 1; round <= rounds; round++) {
+            progress.accept(tier.title + ", " + scenario + ": round " + round + " of " + rounds);
+            for (WorkerProcess worker : order) {
+                attempt(worker.peer, List.of(scenario), () -> {
+                    worker.ready(scenario, ports);
+                    measure(worker, scenario, servers, plan.round.multipliedBy(scenario.length()));
                 });
             }
+            if (3 * round >= rounds && isDecided(tier, scenario)) {
+                return;
+            }
+            Collections.rotate(order, 1);
         }
-        if (!holders.isEmpty()) {
+    }
+
+    private boolean isDecided(Tier tier, Scenario scenario) {
+        return Peer.all(tier, Peer.Kind.MORTISE).stream()
+                .flatMap(own -> scenario.headlines().stream()
+                        .map(measure -> results.ratio(scenario, measure, own, Peer.all(tier, Peer.Kind.PEER))))
+                .allMatch(ratio -> ratio > CLEAR_LEAD || ratio < 1 / CLEAR_LEAD);
+    }
+
+    /** All peers hold their locks at once. Each has its own servers, so that every request can be attributed to it. */
+    private void runHeld(Tier tier, List<Scenario> scenarios) throws IOException, InterruptedException {
+        List<Runnable> holding = new ArrayList<>();
+        for (Scenario scenario : scenarios) {
+            List<Scenario> only = List.of(scenario);
+            List<Runnable> acquiring = new ArrayList<>();
+            for (Peer peer : peers(tier, only)) {
+                progress.accept(tier.title + ", " + scenario + ": starting " + peer.title);
+                Servers own = start(tier, false);
+                WorkerProcess worker = launch(peer);
+                acquiring.add(() -> attempt(peer, only, () -> worker.ready(scenario, own.ports())));
+                holding.add(() -> attempt(peer, only, () -> measure(worker, scenario, own, plan.idle)));
+            }
+            inParallel(acquiring);
+        }
+        if (!holding.isEmpty()) {
             progress.accept(tier.title + ": holding for " + plan.idle.toMillis() / 1e3 + " s");
             // Waits for the background work that follows the acquisitions.
             TimeUnit.MILLISECONDS.sleep(Math.min(2000, plan.idle.toMillis()));
-            inParallel(holders);
+            inParallel(holding);
         }
         endAll();
     }
 
-    /** Measures one peer at a time, on its own servers. Each scenario adds waiters to the previous one's queue. */
-    private void runQueues(Tier tier, List<Scenario> scenarios) {
-        for (Peer peer : peers(tier, scenarios)) {
-            progress.accept(tier.title + ": waiting clients of " + peer.title);
-            Servers servers = start(tier, Deployment.LOOPBACK);
-            attempt(peer, scenarios, () -> {
-                WorkerGroup group = launch(peer, 1, servers, Deployment.LOOPBACK);
-                for (Scenario scenario :
-                        scenarios.stream().filter(peer::takesPart).toList()) {
-                    group.ready(scenario, peer.name());
-                    // Lets every client join the queue.
-                    group.go(plan.round.multipliedBy(scenario.size < 100 ? 2 : 4));
-                    add(peer, scenario, measure(group, scenario, servers, plan.round.multipliedBy(4)));
-                }
-            });
-            endAll();
-        }
-    }
-
-    /** All peers share one cluster, and so see the same restarts. */
-    private void runRestart(Tier tier, List<Scenario> scenarios) throws InterruptedException {
-        List<Peer> peers = peers(tier, scenarios);
-        if (peers.isEmpty()) {
-            return;
-        }
-        Servers servers = start(tier, Deployment.CLUSTER);
-        List<Runnable> reports = new ArrayList<>();
-        for (Peer peer : peers) {
-            attempt(peer, scenarios, () -> {
-                WorkerGroup group = launch(peer, 1, servers, Deployment.CLUSTER);
-                group.ready(Scenario.RESTART, peer.name());
-                reports.add(() -> attempt(
-                        peer, scenarios, () -> add(peer, Scenario.RESTART, new Sample(group.finish(), Map.of()))));
-            });
-        }
-        int members = servers.ports().size();
-        for (int member = 0; member < members && !closed; member++) {
-            progress.accept(tier.title + " " + Scenario.RESTART + ": server " + (member + 1) + " of " + members);
-            servers.restart(member);
-            TimeUnit.MILLISECONDS.sleep(tier.restartPause(plan.idle, members).toMillis());
-        }
-        inParallel(reports);
-        endAll();
-    }
-
-    private Duration shortWarmUp() {
-        return Collections.min(List.of(plan.round, plan.warmUp));
-    }
-
-    private static void warmUp(WorkerGroup group, Scenario scenario, Duration duration) throws IOException {
-        group.ready(scenario, group.peer.name() + "-warm-up-" + scenario.letter);
-        group.go(duration);
-        group.finish();
-    }
-
-    private Sample measure(WorkerGroup group, Scenario scenario, Servers servers, Duration duration)
+    private static void warmUp(WorkerProcess worker, Scenario scenario, List<Integer> ports, Duration length)
             throws IOException {
-        Meter meter = new Meter(servers, this::cpu);
-        return meter.sample(group.go(duration), scenario);
+        worker.ready(scenario, ports);
+        worker.go(length);
+        worker.finish();
+    }
+
+    private void measure(WorkerProcess worker, Scenario scenario, Servers servers, Duration length) throws IOException {
+        Map<Measure, Double> values = new Meter(worker, servers, this::cpu).measure(scenario, length);
+        values.putAll(worker.finish());
+        results.row(scenario, worker.peer).rounds.add(values);
     }
 
     private Duration cpu() {
-        return Stream.concat(running.stream().map(Servers::cpu), groups.stream().map(WorkerGroup::cpu))
+        return Stream.concat(
+                        running.stream().map(Servers::cpu), workers.stream().map(WorkerProcess::cpu))
                 .reduce(ProcessHandle.current().info().totalCpuDuration().orElse(Duration.ZERO), Duration::plus);
     }
 
@@ -275,67 +166,49 @@ final class Bench implements AutoCloseable {
         }
     }
 
-    private List<Scenario> planned(Workload... workloads) {
-        return plan.scenarios.stream()
-                .filter(scenario -> List.of(workloads).contains(scenario.workload))
-                .sorted()
-                .toList();
-    }
-
     private List<Peer> peers(Tier tier, List<Scenario> scenarios) {
         return plan.peers.stream()
-                .filter(peer -> peer.tier() == tier && scenarios.stream().anyMatch(peer::takesPart))
+                .filter(peer -> peer.tier == tier && scenarios.stream().anyMatch(peer::takesPart))
                 .sorted()
                 .toList();
-    }
-
-    private void add(Peer peer, Scenario scenario, Sample sample) {
-        synchronized (results) {
-            results.row(scenario, peer).rounds.add(sample);
-        }
     }
 
     private interface Step {
         void run() throws IOException;
     }
 
-    /** Runs a step that these scenarios depend on. A failure is recorded for each that has no results yet. */
+    /** Runs a step that these scenarios depend on, unless all have failed. A failure is recorded for each. */
     private void attempt(Peer peer, List<Scenario> scenarios, Step step) {
-        List<Results.Row> rows;
-        synchronized (results) {
-            rows = scenarios.stream()
-                    .filter(peer::takesPart)
-                    .map(scenario -> results.row(scenario, peer))
-                    .filter(row -> row.failure == null)
-                    .toList();
-        }
+        List<Results.Row> rows = scenarios.stream()
+                .filter(peer::takesPart)
+                .map(scenario -> results.row(scenario, peer))
+                .filter(row -> row.failure == null)
+                .toList();
         if (closed || rows.isEmpty()) {
             return;
         }
         try {
             step.run();
-        } catch (IOException e) {
-            rows.stream()
-                    .filter(row -> scenarios.size() == 1 || row.rounds.isEmpty())
-                    .forEach(row -> row.failure = e.getMessage());
+        } catch (IOException | RuntimeException e) {
+            rows.forEach(row -> row.failure = e instanceof IOException ? e.getMessage() : e.toString());
             progress.accept(peer.title + ": " + e.getMessage());
         }
     }
 
-    private Servers start(Tier tier, Deployment deployment) {
-        Servers servers = tier.start(deployment);
+    private Servers start(Tier tier, boolean cluster) {
+        Servers servers = tier.start(cluster);
         running.add(servers);
         requireOpen();
-        serverVersions.add(servers.version());
+        results.versions.add(servers.version());
         return servers;
     }
 
-    private WorkerGroup launch(Peer peer, int processes, Servers servers, Deployment deployment) throws IOException {
-        WorkerGroup group = new WorkerGroup(peer, processes, plan.jvm);
-        groups.add(group);
+    private WorkerProcess launch(Peer peer) throws IOException {
+        WorkerProcess worker = new WorkerProcess(peer, plan.jvm);
+        workers.add(worker);
         requireOpen();
-        group.connect(servers, deployment);
-        return group;
+        peer.version().ifPresent(results.versions::add);
+        return worker;
     }
 
     private void requireOpen() {
@@ -346,13 +219,15 @@ final class Bench implements AutoCloseable {
     }
 
     private synchronized void endAll() {
-        groups.forEach(WorkerGroup::close);
-        groups.clear();
+        workers.forEach(WorkerProcess::close);
+        workers.clear();
+        proxies.forEach(DelayProxy::close);
+        proxies.clear();
         for (Servers servers : running) {
             try {
-                servers.close();
+                servers.stop().run();
             } catch (RuntimeException e) {
-                progress.accept("could not stop " + servers + ": " + e);
+                progress.accept("could not stop " + servers.version() + ": " + e);
             }
         }
         running.clear();

@@ -43,7 +43,6 @@ final class BusyService {
             thread.start();
             threads.add(thread);
         }
-        long cpu = Loops.SYSTEM.getProcessCpuTime();
         start.countDown();
         TimeUnit.NANOSECONDS.sleep(nanos / 4);
         timing = true;
@@ -61,10 +60,9 @@ final class BusyService {
         threads.forEach(Thread::interrupt);
         results.put(Measure.RATE, inTime / ((end - begin) / 1e9));
         results.put(Measure.COUNT, (double) completed.sum());
-        results.put(Measure.CPU, (Loops.SYSTEM.getProcessCpuTime() - cpu) / 1e3 / completed.sum());
         if (pairs.getTotalCount() > 0) {
-            results.put(Measure.P50, pairs.getValueAtPercentile(50) / 1e3);
-            results.put(Measure.P99, pairs.getValueAtPercentile(99) / 1e3);
+            results.put(Measure.P50, pairs.getValueAtPercentile(50) / 1e6);
+            results.put(Measure.P99, pairs.getValueAtPercentile(99) / 1e6);
         }
     }
 

@@ -16,7 +16,6 @@ import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
 
 /**
  * A loopback TCP proxy that adds latency in both directions. Data that is sent back to back arrives back to back, as on
@@ -27,8 +26,6 @@ final class DelayProxy implements AutoCloseable {
     private final int serverPort;
     private final long delayNanos;
     private final Set<Socket> sockets = ConcurrentHashMap.newKeySet();
-    private final AtomicInteger open = new AtomicInteger();
-    private final AtomicInteger peak = new AtomicInteger();
 
     /** A single thread keeps the data in order. */
     private final ScheduledExecutorService delivery = Executors.newSingleThreadScheduledExecutor(DelayProxy::daemon);
@@ -46,11 +43,6 @@ final class DelayProxy implements AutoCloseable {
 
     int port() {
         return listener.getLocalPort();
-    }
-
-    /** The most connections that were open at once since the last call. */
-    int takePeakConnections() {
-        return peak.getAndSet(open.get());
     }
 
     private void accept() {
@@ -72,12 +64,7 @@ final class DelayProxy implements AutoCloseable {
             sockets.add(socket);
             socket.setTcpNoDelay(true);
         }
-        peak.accumulateAndGet(open.incrementAndGet(), Math::max);
-        daemon(() -> {
-                    forward(client, server);
-                    open.decrementAndGet();
-                })
-                .start();
+        daemon(() -> forward(client, server)).start();
         daemon(() -> forward(server, client)).start();
     }
 

@@ -79,19 +79,18 @@ enum EnduranceStore {
             case POSTGRES -> {
                 PostgresServer server = new PostgresServer("autovacuum=on");
                 yield sql(
-                        PostgresServers.url(List.of(server.port())),
+                        JdbcPeers.url(Tier.POSTGRES, server.port()),
                         "pg_total_relation_size('mortise_lock')",
                         server::close);
             }
             case MARIADB -> {
                 MariaDbServer server = new MariaDbServer();
                 yield sql(
-                        MariaDbServers.url(List.of(server.port())), fileSize("innodb_sys_tablespaces"), server::close);
+                        JdbcPeers.url(Tier.MARIADB, server.port()), fileSize("innodb_sys_tablespaces"), server::close);
             }
             case MYSQL -> {
                 MariaDbServer server = MariaDbServer.mySql(Map.of());
-                yield sql(
-                        MariaDbServers.mySqlUrl(List.of(server.port())), fileSize("innodb_tablespaces"), server::close);
+                yield sql(JdbcPeers.url(Tier.MYSQL, server.port()), fileSize("innodb_tablespaces"), server::close);
             }
             case H2 -> {
                 H2Server server = new H2Server(Map.of());

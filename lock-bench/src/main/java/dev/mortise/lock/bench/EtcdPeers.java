@@ -17,7 +17,6 @@ import java.nio.charset.StandardCharsets;
 import java.util.Queue;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentLinkedQueue;
-import java.util.concurrent.TimeUnit;
 
 /** The peers on etcd: the minimal requests of a lock, and jetcd's own lock. */
 final class EtcdPeers {
@@ -25,7 +24,7 @@ final class EtcdPeers {
 
     private EtcdPeers() {}
 
-    static Client connect(Target target) {
+    private static Client connect(Target target) {
         return Client.builder()
                 .endpoints(target.ports().stream()
                         .map(port -> "http://127.0.0.1:" + port)
@@ -33,7 +32,7 @@ final class EtcdPeers {
                 .build();
     }
 
-    static ByteSequence bytes(String text) {
+    private static ByteSequence bytes(String text) {
         return ByteSequence.from(text, StandardCharsets.UTF_8);
     }
 
@@ -67,26 +66,22 @@ final class EtcdPeers {
 
             @Override
             public void acquire() throws Exception {
-                while (!kv.txn()
+                Floors.require(kv.txn()
                         .If(new Cmp(key, Cmp.Op.EQUAL, CmpTarget.version(0)))
                         .Then(Op.put(key, owner, leased))
                         .commit()
                         .get()
-                        .isSucceeded()) {
-                    TimeUnit.MILLISECONDS.sleep(1);
-                }
+                        .isSucceeded());
             }
 
             @Override
             public void release() throws Exception {
-                if (!kv.txn()
+                Floors.require(kv.txn()
                         .If(new Cmp(key, Cmp.Op.EQUAL, CmpTarget.value(owner)))
                         .Then(Op.delete(key, DeleteOption.DEFAULT))
                         .commit()
                         .get()
-                        .isSucceeded()) {
-                    throw new IllegalStateException("the lease expired during the run");
-                }
+                        .isSucceeded());
             }
         };
     }

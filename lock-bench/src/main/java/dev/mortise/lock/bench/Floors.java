@@ -12,7 +12,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import org.apache.zookeeper.CreateMode;
 import org.apache.zookeeper.KeeperException;
@@ -21,7 +20,6 @@ import org.apache.zookeeper.ZooDefs;
 import org.apache.zookeeper.ZooKeeper;
 import org.apache.zookeeper.data.Stat;
 import redis.clients.jedis.Jedis;
-import redis.clients.jedis.params.SetParams;
 
 /**
  * The floors: the minimal requests of a lock, without any safety checks. A library can at best approach their speed.
@@ -47,44 +45,13 @@ final class Floors {
             private final List<String> releaseWords = List.of(owner);
 
             @Override
-            public void acquire() throws InterruptedException {
-                while (jedis.evalsha(acquire, keys, acquireWords) == null) {
-                    TimeUnit.MILLISECONDS.sleep(1);
-                }
-            }
-
-            @Override
-            public void release() {
-                requireReleased(jedis.evalsha(release, keys, releaseWords).equals(1L));
-            }
-
-            @Override
-            public void close() {
-                jedis.close();
-            }
-        };
-    }
-
-    static Session list(Target target) {
-        return name -> new LockHandle() {
-            private final Jedis jedis = connect(target.port());
-
-            {
-                if (jedis.set("seed:" + name, "", new SetParams().nx()) != null) {
-                    jedis.lpush(name, "");
-                }
-            }
-
-            @Override
             public void acquire() {
-                if (jedis.blpop(100, name) == null) {
-                    throw new IllegalStateException("no release within 100 s");
-                }
+                require(jedis.evalsha(acquire, keys, acquireWords) != null);
             }
 
             @Override
             public void release() {
-                jedis.lpush(name, "");
+                require(jedis.evalsha(release, keys, releaseWords).equals(1L));
             }
 
             @Override
@@ -108,16 +75,13 @@ final class Floors {
             private final byte[] release = request("EVALSHA", nodes.get(0).load(nodes, RELEASE), "1", name, owner);
 
             @Override
-            public void acquire() throws IOException, InterruptedException {
-                while (2 * ask(acquire, "+OK") <= nodes.size()) {
-                    ask(release, ":1");
-                    TimeUnit.MICROSECONDS.sleep(ThreadLocalRandom.current().nextInt(1000, 5000));
-                }
+            public void acquire() throws IOException {
+                require(2 * ask(acquire, "+OK") > nodes.size());
             }
 
             @Override
             public void release() throws IOException {
-                requireReleased(2 * ask(release, ":1") > nodes.size());
+                require(2 * ask(release, ":1") > nodes.size());
             }
 
             private int ask(byte[] request, String yes) throws IOException {
@@ -140,7 +104,7 @@ final class Floors {
         };
     }
 
-    static ZooKeeper zooKeeper(Target target) throws IOException, InterruptedException {
+    private static ZooKeeper zooKeeper(Target target) throws IOException, InterruptedException {
         CountDownLatch connected = new CountDownLatch(1);
         ZooKeeper client = new ZooKeeper(target.hosts(), Integer.parseInt(LEASE_MILLIS), event -> {
             if (event.getState() == KeeperState.SyncConnected) {
@@ -175,9 +139,10 @@ final class Floors {
         };
     }
 
-    private static void requireReleased(boolean released) {
-        if (!released) {
-            throw new IllegalStateException("the lease expired during the run");
+    /** A floor has only one thread, so it never has to wait. */
+    static void require(boolean granted) {
+        if (!granted) {
+            throw new IllegalStateException("the store refused a floor's request");
         }
     }
 

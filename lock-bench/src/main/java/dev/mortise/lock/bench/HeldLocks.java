@@ -18,15 +18,20 @@ import org.jspecify.annotations.Nullable;
 /** Holds many locks in one client, and measures their cost. Not thread-safe. */
 final class HeldLocks {
     private static final int THREADS = 16;
-
-    /** Only the last acquisitions are timed, because they would show a cost that grows with the locks held. */
-    private static final int TIMED = 1_000;
+    private static final int WARM_UP = 500;
 
     private final List<LockHandle> handles = new ArrayList<>();
-    private final double microsPerLock;
     private final double bytesPerLock;
 
     HeldLocks(Session session, String name, int count) throws Exception {
+        // Loads the library's classes and fills its pools, which are no cost of a held lock.
+        forEach(Collections.nCopies(WARM_UP, name), prefix -> {
+            try (LockHandle handle =
+                    session.handle(prefix + "-" + Thread.currentThread().getName())) {
+                handle.acquire();
+                handle.release();
+            }
+        });
         if (session instanceof Libraries.Renewable renewable) {
             renewable.renew();
         }
@@ -34,11 +39,7 @@ final class HeldLocks {
         for (int i = 0; i < count; i++) {
             handles.add(session.handle(name + "-" + i));
         }
-        int untimed = Math.max(0, count - TIMED);
-        forEach(handles.subList(0, untimed), LockHandle::acquire);
-        long begin = System.nanoTime();
-        forEach(handles.subList(untimed, count), LockHandle::acquire);
-        microsPerLock = (System.nanoTime() - begin) / 1e3 / (count - untimed);
+        forEach(handles, LockHandle::acquire);
         bytesPerLock = (double) (liveHeap() - heap) / count;
     }
 
@@ -48,19 +49,17 @@ final class HeldLocks {
         forEach(handles, handle -> lost.addAndGet(handle.verify() ? 0 : 1));
         results.put(Measure.LOST, (double) lost.get());
         results.put(Measure.HEAP, bytesPerLock);
-        results.put(Measure.ACQUIRE_TIME, microsPerLock);
     }
 
-    private interface Action {
-        void apply(LockHandle handle) throws Exception;
+    private interface Action<T> {
+        void apply(T item) throws Exception;
     }
 
-    private static void forEach(List<LockHandle> handles, Action action)
-            throws InterruptedException, ExecutionException {
+    private static <T> void forEach(List<T> items, Action<T> action) throws InterruptedException, ExecutionException {
         AtomicInteger next = new AtomicInteger();
         Callable<@Nullable Void> task = () -> {
-            for (int i = next.getAndIncrement(); i < handles.size(); i = next.getAndIncrement()) {
-                action.apply(handles.get(i));
+            for (int i = next.getAndIncrement(); i < items.size(); i = next.getAndIncrement()) {
+                action.apply(items.get(i));
             }
             return null;
         };

@@ -7,8 +7,8 @@ import java.sql.DriverManager;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
+import java.util.Map;
 import java.util.UUID;
-import java.util.concurrent.TimeUnit;
 import net.javacrumbs.shedlock.provider.jdbctemplate.JdbcTemplateLockProvider;
 import org.springframework.integration.jdbc.lock.DefaultLockRepository;
 import org.springframework.integration.jdbc.lock.JdbcLockRegistry;
@@ -17,7 +17,7 @@ import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 
 /** The peers on databases: the minimal statements of a lock, and other lock libraries. */
 final class JdbcPeers {
-    /** The pool is larger than the number of threads, so that none waits for a connection. */
+    /** Four times HikariCP's default. */
     private static final int POOL = 40;
 
     /** The tables of the floors, and those that the libraries' manuals prescribe. */
@@ -33,204 +33,100 @@ final class JdbcPeers {
 
     private JdbcPeers() {}
 
-    /**
-     * Loads a driver by name, because a direct reference to PostgreSQL's causes compiler warnings about missing
-     * annotations.
-     */
-    static Class<?> driver(String name) {
-        try {
-            return Class.forName(name, false, JdbcPeers.class.getClassLoader());
-        } catch (ClassNotFoundException e) {
-            throw new LinkageError(name, e);
-        }
+    /** The JDBC URL of the server's default database, without options. */
+    private static String database(Tier tier, int port) {
+        String driver = tier == Tier.POSTGRES ? "postgresql" : tier == Tier.MYSQL ? "mysql" : "mariadb";
+        return "jdbc:" + driver + "://127.0.0.1:" + port + (tier == Tier.POSTGRES ? "/postgres" : "/test");
     }
 
-    /** A floor with its own connection, and statements that are prepared once. */
-    private abstract static class Bare implements LockHandle {
-        private final Connection connection;
-        final String name;
-        final String owner = UUID.randomUUID().toString();
-
-        Bare(String url, String name) throws SQLException {
-            connection = DriverManager.getConnection(url);
-            this.name = name;
-        }
-
-        final PreparedStatement prepare(String sql) throws SQLException {
-            return connection.prepareStatement(sql);
-        }
-
-        /** Returns the query's numeric result; 0 if there is no row, or the function returns no value. */
-        static long ask(PreparedStatement statement) throws SQLException {
-            try (ResultSet rows = statement.executeQuery()) {
-                return rows.next() && rows.getString(1).matches("[0-9]+") ? rows.getLong(1) : 0;
-            }
-        }
-
-        @Override
-        public final void close() throws SQLException {
-            connection.close();
-        }
+    static String url(Tier tier, int port) {
+        return database(tier, port) + "?user=test";
     }
 
-    static Session advisory(String url) {
-        return name -> new Bare(url, name) {
-            private final PreparedStatement lock = prepare("SELECT pg_advisory_lock(hashtextextended(?, 0))");
-            private final PreparedStatement token =
-                    prepare("UPDATE bare SET owner = ?, token = token + 1 WHERE name = ? RETURNING token");
-            private final PreparedStatement clear = prepare("WITH o AS MATERIALIZED (SELECT"
-                    + " set_config('synchronous_commit', 'off', true)) UPDATE bare SET owner = NULL FROM o"
-                    + " WHERE name = ? AND owner = ?");
-            private final PreparedStatement unlock =
-                    prepare("SELECT CASE WHEN pg_advisory_unlock(hashtextextended(?, 0)) THEN 1 ELSE 0 END");
+    static Session mortiseAdvisory(Target target) {
+        return Libraries.mortise(database(target.tier(), target.port()), Map.of("user", "test"));
+    }
 
-            {
-                try (PreparedStatement row =
-                        prepare("INSERT INTO bare (name, token) VALUES (?, 0) ON CONFLICT DO NOTHING")) {
-                    row.setString(1, name);
-                    row.executeUpdate();
-                }
-                lock.setString(1, name);
-                token.setString(1, owner);
-                token.setString(2, name);
-                clear.setString(1, name);
-                clear.setString(2, owner);
-                unlock.setString(1, name);
+    /** Has its own schema or database, so that the strategies do not share a table. */
+    static Session mortiseTable(Target target) {
+        String database = database(target.tier(), target.port());
+        return target.tier() == Tier.POSTGRES
+                ? Libraries.mortise(database, Map.of("user", "test", "strategy", "table", "schema", "rows"))
+                : Libraries.mortise(
+                        database.replace("/test", "/row_locks"), Map.of("user", "test", "strategy", "table"));
+    }
+
+    static Session row(Target target) {
+        return floor(
+                target,
+                "INSERT INTO bare AS b (name, owner, token, until_ms) VALUES (?, ?, 1, " + NOW + " + 30000)"
+                        + " ON CONFLICT (name) DO UPDATE SET owner = excluded.owner, token = b.token + 1,"
+                        + " until_ms = excluded.until_ms WHERE b.owner IS NULL OR b.until_ms <= " + NOW
+                        + " RETURNING owner, token");
+    }
+
+    static Session mariaDbRow(Target target) {
+        String millis = "floor(unix_timestamp(sysdate(3)) * 1000)";
+        String isFree = "owner IS NULL OR until_ms <= " + millis;
+        // The assignments run from left to right and see earlier results, so the owner is set after the token.
+        return floor(
+                target,
+                "INSERT INTO bare (name, owner, token, until_ms) VALUES (?, ?, 1, " + millis + " + 30000)"
+                        + " ON DUPLICATE KEY UPDATE token = IF(" + isFree + ", token + 1, token),"
+                        + " owner = IF(" + isFree + ", VALUES(owner), owner),"
+                        + " until_ms = IF(owner = VALUES(owner), VALUES(until_ms), until_ms) RETURNING owner, token");
+    }
+
+    /** An upsert that takes a free or expired row, and an update that frees it. Both are prepared once. */
+    private static Session floor(Target target, String upsert) {
+        return name -> new LockHandle() {
+            private final Connection connection = DriverManager.getConnection(url(target.tier(), target.port()));
+            private final String owner = UUID.randomUUID().toString();
+            private final PreparedStatement take = prepare(upsert);
+            private final PreparedStatement free = prepare("UPDATE bare SET owner = NULL WHERE name = ? AND owner = ?");
+
+            private PreparedStatement prepare(String sql) throws SQLException {
+                PreparedStatement statement = connection.prepareStatement(sql);
+                statement.setString(1, name);
+                statement.setString(2, owner);
+                return statement;
             }
 
             @Override
             public void acquire() throws SQLException {
-                ask(lock);
-                require(ask(token) > 0);
-            }
-
-            @Override
-            public void release() throws SQLException {
-                clear.executeUpdate();
-                require(ask(unlock) == 1);
-            }
-        };
-    }
-
-    static Session row(String url) {
-        return name -> new Bare(url, name) {
-            private final PreparedStatement take = prepare("INSERT INTO bare AS b (name, owner, token, until_ms)"
-                    + " VALUES (?, ?, 1, " + NOW + " + 30000) ON CONFLICT (name) DO UPDATE SET owner = excluded.owner,"
-                    + " token = b.token + 1, until_ms = excluded.until_ms WHERE b.owner IS NULL OR b.until_ms <= " + NOW
-                    + " RETURNING token");
-            private final PreparedStatement free = prepare("UPDATE bare SET owner = NULL WHERE name = ? AND owner = ?");
-
-            {
-                take.setString(1, name);
-                take.setString(2, owner);
-                free.setString(1, name);
-                free.setString(2, owner);
-            }
-
-            @Override
-            public void acquire() throws SQLException, InterruptedException {
-                while (ask(take) == 0) {
-                    TimeUnit.MILLISECONDS.sleep(1);
+                try (ResultSet rows = take.executeQuery()) {
+                    Floors.require(rows.next() && owner.equals(rows.getString(1)));
                 }
             }
 
             @Override
             public void release() throws SQLException {
-                require(free.executeUpdate() == 1);
+                Floors.require(free.executeUpdate() == 1);
+            }
+
+            @Override
+            public void close() throws SQLException {
+                connection.close();
             }
         };
     }
 
-    static Session getLock(String url) {
-        return name -> new Bare(url, name) {
-            private final PreparedStatement lock = prepare("SELECT GET_LOCK(?, 100)");
-            private final PreparedStatement token = prepare("INSERT INTO bare (name, owner, token) VALUES (?, ?, 1)"
-                    + " ON DUPLICATE KEY UPDATE owner = VALUES(owner), token = token + 1 RETURNING token");
-            private final PreparedStatement clear =
-                    prepare("UPDATE bare SET owner = NULL WHERE name = ? AND owner = ?");
-            private final PreparedStatement unlock = prepare("SELECT RELEASE_LOCK(?)");
-
-            {
-                lock.setString(1, name);
-                token.setString(1, name);
-                token.setString(2, owner);
-                clear.setString(1, name);
-                clear.setString(2, owner);
-                unlock.setString(1, name);
-            }
-
-            @Override
-            public void acquire() throws SQLException {
-                require(ask(lock) == 1);
-                require(ask(token) > 0);
-            }
-
-            @Override
-            public void release() throws SQLException {
-                clear.executeUpdate();
-                require(ask(unlock) == 1);
-            }
-        };
-    }
-
-    static Session mariaDbRow(String url) {
-        return name -> new Bare(url, name) {
-            private static final String MILLIS = "floor(unix_timestamp(sysdate(3)) * 1000)";
-            private static final String IS_FREE = "owner IS NULL OR until_ms <= " + MILLIS;
-
-            // The assignments run from left to right and see earlier results, so the owner is set last.
-            private final PreparedStatement take = prepare("INSERT INTO bare (name, owner, token, until_ms)"
-                    + " VALUES (?, ?, 1, " + MILLIS + " + 30000) ON DUPLICATE KEY UPDATE"
-                    + " token = IF(" + IS_FREE + ", token + 1, token),"
-                    + " owner = IF(" + IS_FREE + ", VALUES(owner), owner),"
-                    + " until_ms = IF(owner = VALUES(owner), VALUES(until_ms), until_ms)"
-                    + " RETURNING IF(owner = ?, token, 0)");
-            private final PreparedStatement free = prepare("UPDATE bare SET owner = NULL WHERE name = ? AND owner = ?");
-
-            {
-                take.setString(1, name);
-                take.setString(2, owner);
-                take.setString(3, owner);
-                free.setString(1, name);
-                free.setString(2, owner);
-            }
-
-            @Override
-            public void acquire() throws SQLException, InterruptedException {
-                while (ask(take) == 0) {
-                    TimeUnit.MILLISECONDS.sleep(1);
-                }
-            }
-
-            @Override
-            public void release() throws SQLException {
-                require(free.executeUpdate() == 1);
-            }
-        };
-    }
-
-    private static void require(boolean held) {
-        if (!held) {
-            throw new IllegalStateException("the lock was lost during the run");
-        }
-    }
-
-    private static HikariDataSource pool(String url, boolean lean) {
+    private static HikariDataSource pool(Target target) {
         HikariDataSource pool = new HikariDataSource();
-        pool.setJdbcUrl(url);
-        pool.setMaximumPoolSize(lean ? 1 : POOL);
+        pool.setJdbcUrl(url(target.tier(), target.port()));
+        pool.setMaximumPoolSize(target.lean() ? 1 : POOL);
         return pool;
     }
 
-    static Session shedLock(String url, boolean lean) {
+    static Session shedLock(Target target) {
         return Libraries.shedLock(new JdbcTemplateLockProvider(JdbcTemplateLockProvider.Configuration.builder()
-                .withJdbcTemplate(new JdbcTemplate(pool(url, lean)))
+                .withJdbcTemplate(new JdbcTemplate(pool(target)))
                 .usingDbTime()
                 .build()));
     }
 
-    static Session spring(String url, boolean lean) {
-        HikariDataSource pool = pool(url, lean);
+    static Session spring(Target target) {
+        HikariDataSource pool = pool(target);
         DefaultLockRepository repository = new DefaultLockRepository(pool);
         repository.setTransactionManager(new DataSourceTransactionManager(pool));
         repository.afterPropertiesSet();

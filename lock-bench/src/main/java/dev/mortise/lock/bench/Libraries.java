@@ -1,5 +1,6 @@
 package dev.mortise.lock.bench;
 
+import com.mongodb.client.MongoClients;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
@@ -19,16 +20,17 @@ import java.util.Optional;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Lock;
-import java.util.function.BiFunction;
 import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.LockProvider;
 import net.javacrumbs.shedlock.core.SimpleLock;
+import net.javacrumbs.shedlock.provider.mongo.MongoLockProvider;
 import net.javacrumbs.shedlock.provider.redis.spring.RedisLockProvider;
 import net.javacrumbs.shedlock.support.KeepAliveLockProvider;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.CuratorFrameworkFactory;
 import org.apache.curator.framework.recipes.locks.InterProcessLock;
+import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.retry.ExponentialBackoffRetry;
 import org.apache.zookeeper.data.Stat;
 import org.jspecify.annotations.Nullable;
@@ -59,13 +61,8 @@ final class Libraries {
                 .call(() -> LockClient.connect(uri, options));
     }
 
-    static Session mortiseRedlock(Target target) {
-        Duration lease = target.deployment() == Deployment.CLUSTER ? Tier.REDLOCK_LEASE_FOR_RESTARTS : LEASE;
-        return mortise("redlock://" + target.hosts(), Map.of("lease", lease.toSeconds() + "s"));
-    }
-
-    static Session mortise(String uri) {
-        return mortise(uri, Map.of());
+    static Peer.Opener mortise(String scheme) {
+        return target -> mortise(scheme + target.hosts(), Map.of());
     }
 
     static Session mortise(String uri, Map<String, String> options) {
@@ -185,7 +182,12 @@ final class Libraries {
         };
     }
 
-    static Session shedLock(Target target) {
+    static Session shedLockOnMongo(Target target) {
+        return shedLock(new MongoLockProvider(
+                MongoClients.create("mongodb://" + target.hosts()).getDatabase("shedlock")));
+    }
+
+    static Session shedLockOnRedis(Target target) {
         return shedLock(new RedisLockProvider(lettuce(target)));
     }
 
@@ -232,16 +234,12 @@ final class Libraries {
         };
     }
 
-    /**
-     * Opens one of Curator's locks. {@code queue} is the path below the lock's node whose children are its holder and
-     * waiters.
-     */
-    static Session curator(Target target, String queue, BiFunction<CuratorFramework, String, InterProcessLock> recipe) {
+    static Session curator(Target target) {
         CuratorFramework client =
                 CuratorFrameworkFactory.newClient(target.hosts(), new ExponentialBackoffRetry(1000, 3));
         client.start();
         return name -> new LockHandle() {
-            private final InterProcessLock lock = recipe.apply(client, "/bench/" + name);
+            private final InterProcessLock lock = new InterProcessMutex(client, "/bench/" + name);
 
             @Override
             public void acquire() throws Exception {
@@ -255,7 +253,7 @@ final class Libraries {
 
             @Override
             public boolean verify() throws Exception {
-                Stat node = client.checkExists().forPath("/bench/" + name + queue);
+                Stat node = client.checkExists().forPath("/bench/" + name);
                 return node != null && node.getNumChildren() > 0;
             }
         };

@@ -7,13 +7,10 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.EnumSet;
 import java.util.List;
-import java.util.Locale;
 import java.util.Set;
 import java.util.concurrent.Callable;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
@@ -31,20 +28,19 @@ import picocli.CommandLine.Option;
         sortOptions = false,
         mixinStandardHelpOptions = true)
 final class Main implements Callable<Integer> {
-    private static final String ALL_SCENARIOS = "abcdefghijklmn";
-
     @Option(
             names = "--only",
-            paramLabel = "TIER",
+            paramLabel = "STORE",
             split = ",",
-            description = "${COMPLETION-CANDIDATES}. Default: all but MYSQL and MONGODB.")
-    private Set<Tier> tiers = EnumSet.complementOf(EnumSet.of(Tier.MYSQL, Tier.MONGODB));
+            description = "${COMPLETION-CANDIDATES}. Default: all.")
+    private Set<Tier> tiers = EnumSet.allOf(Tier.class);
 
     @Option(
             names = "--scenarios",
-            paramLabel = "LETTERS",
-            description = "Letters from a to n, such as af. Default: all.")
-    private String scenarios = ALL_SCENARIOS;
+            paramLabel = "WORD",
+            split = ",",
+            description = "${COMPLETION-CANDIDATES}. Default: all.")
+    private Set<Scenario> scenarios = EnumSet.allOf(Scenario.class);
 
     @Option(
             names = "--peers",
@@ -56,27 +52,29 @@ final class Main implements Callable<Integer> {
     @Option(
             names = "--rounds",
             paramLabel = "N",
-            description = "Rounds of a, b, c, d, f, g, l, m and n. Default: ${DEFAULT-VALUE}.")
-    private int rounds = 3;
+            description =
+                    "The most rounds; busy has three quarters of them, and busy-2000 a third. Default: ${DEFAULT-VALUE}.")
+    private int rounds = 9;
 
     @Option(
             names = "--seconds",
             paramLabel = "N",
             description =
-                    "The length of a round; i, j, l and m take 4 times as long, and n 12 times. Default: ${DEFAULT-VALUE}.")
-    private double seconds = 0.5;
+                    "The length of a round; busy takes 5 times as long, and busy-2000 15 times. Default: ${DEFAULT-VALUE}.")
+    private double seconds = 0.4;
 
     @Option(
             names = "--warm-up",
             paramLabel = "N",
-            description = "Seconds of work before a process is first timed. Default: ${DEFAULT-VALUE}.")
-    private double warmUp = 6;
+            description =
+                    "Seconds of work before a process is first timed; a third of it before each scenario. Default: ${DEFAULT-VALUE}.")
+    private double warmUp = 3;
 
-    @Option(names = "--idle", paramLabel = "N", description = "Seconds of e, h and k. Default: ${DEFAULT-VALUE}.")
+    @Option(
+            names = "--idle",
+            paramLabel = "N",
+            description = "Seconds for which locks are held. Default: ${DEFAULT-VALUE}.")
     private double idle = 30;
-
-    @Option(names = "--html", paramLabel = "FILE", description = "Also writes a page with plots.")
-    private @Nullable Path html;
 
     @Option(names = "--save", paramLabel = "FILE", description = "Also writes the raw results, for --summarize.")
     private @Nullable Path save;
@@ -85,11 +83,9 @@ final class Main implements Callable<Integer> {
             names = "--summarize",
             paramLabel = "FILE",
             arity = "1..*",
-            description = "Measures nothing, and prints the median of saved runs as Markdown tables.")
+            description =
+                    "Measures nothing, and prints the first saved run as Markdown tables, with every run's ratios.")
     private List<Path> saved = List.of();
-
-    @Option(names = "--plot", paramLabel = "FILE", description = "With --summarize: also writes an SVG plot.")
-    private @Nullable Path plot;
 
     @Option(
             names = "--jvm",
@@ -112,28 +108,19 @@ final class Main implements Callable<Integer> {
 
     @Override
     public Integer call() throws InterruptedException {
-        Set<Scenario> chosen = EnumSet.allOf(Scenario.class);
-        chosen.removeIf(scenario -> !scenarios.toLowerCase(Locale.ROOT).contains(scenario.letter));
-        if (chosen.isEmpty() || rounds < 1 || !(seconds > 0) || !(warmUp >= 0) || !(idle > 0)) {
-            return fail(
-                    "give a scenario from a to n, at least one round, and positive lengths",
-                    CommandLine.ExitCode.USAGE);
+        if (rounds < 1 || !(seconds > 0) || !(warmUp >= 0) || !(idle > 0)) {
+            return fail("give at least one round, and positive lengths", CommandLine.ExitCode.USAGE);
         }
-        if (plot != null && saved.isEmpty()) {
-            return fail("--plot needs --summarize; --html plots a single run", CommandLine.ExitCode.USAGE);
-        }
-        for (Path file : Arrays.asList(html, save, plot)) {
-            Path folder = file == null ? null : file.toAbsolutePath().getParent();
-            if (folder != null && !Files.isDirectory(folder)) {
-                return fail("cannot write " + file + "; create its folder first", CommandLine.ExitCode.USAGE);
-            }
+        Path folder = save == null ? null : save.toAbsolutePath().getParent();
+        if (folder != null && !Files.isDirectory(folder)) {
+            return fail("cannot write " + save + "; create its folder first", CommandLine.ExitCode.USAGE);
         }
         PrintWriter out = new PrintWriter(System.out, true, StandardCharsets.UTF_8);
         try {
             return saved.isEmpty()
                     ? measure(
                             new Bench.Plan(
-                                    tiers, chosen, peers, rounds, length(warmUp), length(seconds), length(idle), jvm),
+                                    scenarios, peers, rounds, length(warmUp), length(seconds), length(idle), jvm),
                             out)
                     : summarize(out);
         } catch (IOException e) {
@@ -144,43 +131,38 @@ final class Main implements Callable<Integer> {
     }
 
     private int measure(Bench.Plan plan, PrintWriter out) throws IOException, InterruptedException {
-        Report.Machine before = Report.Machine.now();
         try (Bench bench = new Bench(plan, text -> System.err.println("bench: " + text))) {
             // Ctrl-C leaves no server, process or folder behind.
             Thread atExit = new Thread(bench::close);
             Runtime.getRuntime().addShutdownHook(atExit);
-            Supplier<Report> report =
-                    () -> new Report(plan, bench.results(), before, Report.Machine.now(), bench.serverVersion());
+            Results results = bench.results();
             for (Tier tier : EnumSet.copyOf(tiers)) {
+                long begin = System.nanoTime();
                 bench.run(tier);
                 if (bench.isClosed()) {
                     return CommandLine.ExitCode.SOFTWARE;
                 }
-                report.get().text(tier, out);
-                if (html != null) {
-                    Files.writeString(html, report.get().html());
-                }
+                results.rows().stream()
+                        .filter(row -> row.peer.tier == tier)
+                        .forEach(row -> out.println(Summary.details(results, row)));
+                out.println(tier.title + " took "
+                        + Duration.ofNanos(System.nanoTime() - begin).toSeconds() + " s\n");
                 if (save != null) {
-                    ResultsFile.write(bench.results(), save);
+                    results.write(save);
                 }
             }
             Runtime.getRuntime().removeShutdownHook(atExit);
-            report.get().conditions().forEach(out::println);
-            return bench.results().rows().stream().allMatch(row -> row.failure == null) ? 0 : 1;
+            out.println(new Summary(List.of(results)).markdown());
+            return results.rows().stream().allMatch(row -> row.failure == null) ? 0 : 1;
         }
     }
 
     private int summarize(PrintWriter out) throws IOException {
         List<Results> runs = new ArrayList<>();
         for (Path file : saved) {
-            runs.add(ResultsFile.read(file));
+            runs.add(Results.read(file));
         }
-        Summary summary = new Summary(runs);
-        out.print(summary.markdown());
-        out.flush();
-        if (plot != null) {
-            Files.writeString(plot, summary.plot());
-        }
+        out.println(new Summary(runs).markdown());
         return 0;
     }
 

@@ -5,51 +5,45 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
-import java.util.TreeMap;
 import java.util.function.Supplier;
 
-/** Counts what the servers and the rest of the machine do during one round. */
+/** Reads the CPU time of one client, its servers and the rest of the machine during one round. */
 final class Meter {
+    private final WorkerProcess worker;
     private final Servers servers;
     private final Supplier<Duration> benchCpu;
-    private final Servers.Counts before;
-    private final long begin;
-    private final long machine;
-    private final Duration ours;
 
-    /** Starts counting. {@code benchCpu} gives the CPU time of all the benchmark's processes. */
-    Meter(Servers servers, Supplier<Duration> benchCpu) {
+    /** {@code benchCpu} gives the CPU time of all the benchmark's processes. */
+    Meter(WorkerProcess worker, Servers servers, Supplier<Duration> benchCpu) {
+        this.worker = worker;
         this.servers = servers;
         this.benchCpu = benchCpu;
-        machine = machineTicks();
-        ours = benchCpu.get();
-        before = servers.counts();
-        begin = System.nanoTime();
     }
 
-    /** Adds the servers' and the machine's figures to those of the clients. */
-    Sample sample(Map<Measure, Double> values, Scenario scenario) {
-        Servers.Counts counts = servers.counts().since(before);
+    /** Runs the round that the worker has prepared. */
+    Map<Measure, Double> measure(Scenario scenario, Duration length) throws IOException {
+        long requests = scenario.isHeld() ? servers.requests().getAsLong() : 0;
+        long machine = machineTicks();
+        Duration bench = benchCpu.get();
+        Duration server = servers.cpu();
+        Duration client = worker.cpu();
+        long begin = System.nanoTime();
+        Map<Measure, Double> values = worker.go(length);
         double seconds = (System.nanoTime() - begin) / 1e9;
-        double busy =
-                (machineTicks() - machine) / 100.0 - benchCpu.get().minus(ours).toNanos() / 1e9;
-        values.put(Measure.OTHERS, Math.max(0, busy / seconds));
-        boolean idle = scenario.workload == Workload.HOLD;
-        double unit = switch (scenario.workload) {
-            case HOLD -> seconds;
-            // Waiters also work while the servers' counters are read.
-            case TURNS, QUEUE -> values.getOrDefault(Measure.RATE, 0.0) * seconds;
-            default -> values.getOrDefault(Measure.COUNT, 0.0);
-        };
-        values.put(idle ? Measure.REQUEST_RATE : Measure.REQUESTS, counts.reads() / unit);
-        values.put(idle ? Measure.SCRIPT_RATE : Measure.SCRIPTS, counts.scripts() / unit);
-        values.put(Measure.SERVER_CPU, counts.cpuSeconds() * 1e6 / unit);
-        if (idle) {
-            values.put(Measure.COMMAND_RATE, counts.commands() / unit);
+        double unit = scenario.isHeld() ? seconds : values.getOrDefault(Measure.COUNT, 0.0);
+        values.put(
+                scenario.isHeld() ? Measure.CPU_RATE : Measure.CPU,
+                worker.cpu().minus(client).toMillis() / unit);
+        values.put(
+                scenario.isHeld() ? Measure.SERVER_CPU_RATE : Measure.SERVER_CPU,
+                servers.cpu().minus(server).toMillis() / unit);
+        double others =
+                (machineTicks() - machine) / 100.0 - benchCpu.get().minus(bench).toNanos() / 1e9;
+        values.put(Measure.OTHERS, Math.max(0, others / seconds));
+        if (scenario.isHeld()) {
+            values.put(Measure.REQUEST_RATE, Math.max(0, servers.requests().getAsLong() - requests) / seconds);
         }
-        Map<String, Double> commands = new TreeMap<>();
-        counts.calls().forEach((name, count) -> commands.put(name, count / unit));
-        return new Sample(values, commands);
+        return values;
     }
 
     /** The machine's busy CPU time in hundredths of a second; 0 if it cannot be read. */

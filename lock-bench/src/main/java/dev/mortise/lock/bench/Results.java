@@ -1,22 +1,35 @@
 package dev.mortise.lock.bench;
 
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.EnumMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
 import java.util.stream.DoubleStream;
-import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
-/** The measurements of a run: one sample per round, for each scenario and peer. */
+/** The measurements of one run. A saved run has tab-separated lines: scenario, peer, round, key, value. */
 final class Results {
+    private static final String VERSION = "version\t";
+    private static final String FAILURE = "failure";
+
+    /** Of Java, the servers and the peers' libraries. */
+    final Set<String> versions = new LinkedHashSet<>();
+
     private final Map<Scenario, Map<Peer, Row>> rows = new EnumMap<>(Scenario.class);
 
-    /** One peer in one scenario. */
+    /** One peer in one scenario. One thread at a time may use it. */
     static final class Row {
         final Peer peer;
         final Scenario scenario;
-        final List<Sample> rounds = new ArrayList<>();
+        final List<Map<Measure, Double>> rounds = new ArrayList<>();
+
         /** The failure that ended this row's measurement early, if any. */
         @Nullable
         String failure;
@@ -28,42 +41,16 @@ final class Results {
 
         /** The measure's value in each round that has one. */
         DoubleStream values(Measure measure) {
-            return rounds.stream().mapToDouble(round -> round.get(measure)).filter(value -> !Double.isNaN(value));
-        }
-
-        /** The best value of all rounds; NaN if there is none. */
-        double best(Measure measure) {
-            return (measure.lowerIsBetter
-                            ? values(measure).min()
-                            : values(measure).max())
-                    .orElse(Double.NaN);
-        }
-
-        double worst(Measure measure) {
-            return (measure.lowerIsBetter
-                            ? values(measure).max()
-                            : values(measure).min())
-                    .orElse(Double.NaN);
+            return rounds.stream()
+                    .mapToDouble(round -> round.getOrDefault(measure, Double.NaN))
+                    .filter(Double::isFinite);
         }
     }
 
     /** Returns the row, and creates it if it is missing. */
-    Row row(Scenario scenario, Peer peer) {
+    synchronized Row row(Scenario scenario, Peer peer) {
         return rows.computeIfAbsent(scenario, key -> new EnumMap<>(Peer.class))
                 .computeIfAbsent(peer, key -> new Row(peer, scenario));
-    }
-
-    /** Returns the peer's samples; empty if nothing was measured. */
-    List<Sample> rounds(Scenario scenario, Peer peer) {
-        Row row = rows.getOrDefault(scenario, Map.of()).get(peer);
-        return row == null ? List.of() : row.rounds;
-    }
-
-    /** Returns the rows of one tier, in the order of {@link Peer}. */
-    List<Row> rows(Scenario scenario, Tier tier) {
-        return rows.getOrDefault(scenario, Map.of()).values().stream()
-                .filter(row -> row.peer.tier() == tier)
-                .toList();
     }
 
     List<Row> rows() {
@@ -73,32 +60,69 @@ final class Results {
     /** The median of the rounds; NaN if nothing was measured. */
     double median(Scenario scenario, Measure measure, Peer peer) {
         Row row = rows.getOrDefault(scenario, Map.of()).get(peer);
-        return row == null ? Double.NaN : median(row.values(measure).toArray());
+        double[] sorted =
+                row == null ? new double[0] : row.values(measure).sorted().toArray();
+        return sorted.length == 0 ? Double.NaN : (sorted[(sorted.length - 1) / 2] + sorted[sorted.length / 2]) / 2;
     }
 
-    /** How many times better {@code peer} was than {@code other}, in each round. */
-    double[] speedUps(Scenario scenario, Measure measure, Peer peer, Peer other) {
-        return measure.lowerIsBetter ? ratios(scenario, measure, other, peer) : ratios(scenario, measure, peer, other);
+    /** The one of these peers with the best median. */
+    Optional<Peer> best(Scenario scenario, Measure measure, List<Peer> peers) {
+        return peers.stream()
+                .filter(peer -> !Double.isNaN(median(scenario, measure, peer)))
+                .max(Comparator.comparingDouble(peer -> measure.ratio(median(scenario, measure, peer), 1)));
     }
 
-    /**
-     * Divides the first peer's value by the second's within each round, so that noise from the machine affects both.
-     */
-    private double[] ratios(Scenario scenario, Measure measure, Peer first, Peer second) {
-        List<Sample> a = rounds(scenario, first);
-        List<Sample> b = rounds(scenario, second);
-        return IntStream.range(0, Math.min(a.size(), b.size()))
-                .mapToDouble(i -> a.get(i).get(measure) / b.get(i).get(measure))
-                .filter(Double::isFinite)
-                .toArray();
+    /** How many times better {@code own} is than the best of {@code rivals}; NaN if either is missing. */
+    double ratio(Scenario scenario, Measure measure, Peer own, List<Peer> rivals) {
+        return best(scenario, measure, rivals)
+                .map(rival -> measure.ratio(median(scenario, measure, own), median(scenario, measure, rival)))
+                .orElse(Double.NaN);
     }
 
-    /** Returns NaN for an empty array. */
-    static double median(double[] values) {
-        double[] sorted = DoubleStream.of(values).sorted().toArray();
-        int half = sorted.length / 2;
-        return sorted.length == 0
-                ? Double.NaN
-                : sorted.length % 2 == 1 ? sorted[half] : (sorted[half - 1] + sorted[half]) / 2;
+    void write(Path file) throws IOException {
+        List<String> lines = new ArrayList<>();
+        versions.forEach(version -> lines.add(VERSION + version));
+        for (Row row : rows()) {
+            String start = row.scenario.name() + "\t" + row.peer.name() + "\t";
+            for (int i = 0; i < row.rounds.size(); i++) {
+                String round = start + i + "\t";
+                row.rounds.get(i).forEach((measure, value) -> lines.add(round + measure + "\t" + value));
+            }
+            if (row.failure != null) {
+                lines.add(start + "0\t" + FAILURE + "\t" + row.failure.replaceAll("\\s", " "));
+            }
+        }
+        Files.write(file, lines);
+    }
+
+    static Results read(Path file) throws IOException {
+        Results results = new Results();
+        List<String> lines = Files.readAllLines(file);
+        for (int i = 0; i < lines.size(); i++) {
+            try {
+                results.add(lines.get(i));
+            } catch (IllegalArgumentException | IndexOutOfBoundsException e) {
+                throw new IOException(file + ", line " + (i + 1) + ": not a result; use a file written by --save", e);
+            }
+        }
+        return results;
+    }
+
+    private void add(String line) {
+        if (line.startsWith(VERSION)) {
+            versions.add(line.substring(VERSION.length()));
+            return;
+        }
+        String[] fields = line.split("\t", 5);
+        Row row = row(Scenario.valueOf(fields[0]), Peer.valueOf(fields[1]));
+        if (fields[3].equals(FAILURE)) {
+            row.failure = fields[4];
+            return;
+        }
+        int round = Integer.parseInt(fields[2]);
+        if (round == row.rounds.size()) {
+            row.rounds.add(new EnumMap<>(Measure.class));
+        }
+        row.rounds.get(round).put(Measure.valueOf(fields[3]), Double.valueOf(fields[4]));
     }
 }

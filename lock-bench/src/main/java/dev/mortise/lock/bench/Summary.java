@@ -1,224 +1,192 @@
 package dev.mortise.lock.bench;
 
-import static dev.mortise.lock.bench.Measure.*;
-import static dev.mortise.lock.bench.Measure.FAILED_CALLS;
-import static dev.mortise.lock.bench.Measure.P99;
-import static dev.mortise.lock.bench.Scenario.*;
-import static dev.mortise.lock.bench.Scenario.BUSY_200;
-
 import java.util.ArrayList;
-import java.util.Comparator;
-import java.util.LinkedHashMap;
+import java.util.Arrays;
 import java.util.List;
-import java.util.Map;
-import java.util.Optional;
-import java.util.stream.DoubleStream;
+import java.util.Locale;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
-/** The published tables and plot. Each figure is the median over several runs of one run's median round. */
+/** The published tables, in Markdown. The figures are the first run's, and each ratio is given for every run. */
 final class Summary {
-    private static final double PLOT_WIDTH = 300;
-
-    /** The height of one store's three bars, and of its two in the busy service. */
-    private static final int PITCH = 50;
-
-    private static final int BUSY_PITCH = 36;
+    /** A row of a table: Mortise on one store, and the peers that it is compared with. */
+    private record Match(String name, Peer own, List<Peer> rivals) {}
 
     private final List<Results> runs;
-    private final List<Peer> ours = Peer.all(Peer.Kind.MORTISE);
+    private final Results run;
+    private final List<Match> matches = new ArrayList<>();
 
     Summary(List<Results> runs) {
         this.runs = List.copyOf(runs);
+        run = runs.get(0);
+        for (Tier tier : Tier.values()) {
+            for (Peer own : Peer.all(tier, Peer.Kind.MORTISE)) {
+                matches.add(new Match(own.title.replace("Mortise", tier.title), own, Peer.all(tier, Peer.Kind.PEER)));
+            }
+            if (tier == Tier.REDIS) {
+                matches.add(new Match(
+                        "Redis, fastest peer that also fences", Peer.MORTISE_REDIS, List.of(Peer.FENCED_LOCK)));
+            }
+        }
     }
 
-    /** A Markdown table for each scenario that was measured, with a row per store, and then all failures. */
     String markdown() {
-        List<String> lines = new ArrayList<>();
-        for (Scenario scenario : Scenario.values()) {
-            headlines(scenario).forEach(measure -> lines.addAll(table(scenario, measure)));
+        return wide("A busy service: Mortise (ratio to the best peer)", "threads", Scenario.BUSY, Scenario.BUSY_2000)
+                + narrow("One thread: acquire and release", Scenario.ONE_THREAD)
+                + narrow("Hand-off among four clients", Scenario.HAND_OFF)
+                + narrow("A hot lock: 16 threads on one name", Scenario.HOT_LOCK)
+                + wide("Held locks: Mortise / the best peer", "locks", Scenario.HELD_1000, Scenario.HELD_10000)
+                + "Versions: " + String.join(", ", run.versions) + ".\n\n"
+                + notes();
+    }
+
+    private String narrow(String title, Scenario scenario) {
+        Measure measure = scenario.headlines().get(0);
+        boolean floor = scenario == Scenario.ONE_THREAD;
+        return table(
+                title + ", " + measure.label,
+                "| store |" + (floor ? " floor |" : "") + " Mortise | best peer | its figure | ratio |\n" + "|---|"
+                        + (floor ? "--:|" : "") + "--:|---|--:|--:|\n",
+                match -> (floor ? best(scenario, measure, Peer.all(match.own.tier, Peer.Kind.FLOOR)) + " | " : "")
+                        + String.join(
+                                " | ",
+                                number(run.median(scenario, measure, match.own)),
+                                bestName(scenario, measure, match),
+                                best(scenario, measure, match.rivals),
+                                ratios(scenario, measure, match)),
+                scenario);
+    }
+
+    /** Two sizes of one scenario. A cell names its best peer if that differs from the row's. */
+    private String wide(String title, String unit, Scenario... sizes) {
+        StringBuilder head = new StringBuilder("| store | best peer |");
+        for (Scenario scenario : sizes) {
+            List<Measure> measures = scenario.headlines();
+            head.append(" %s %s: %s | %s |"
+                    .formatted(number(scenario.size), unit, measures.get(0).label, measures.get(1).label));
         }
-        lines.addAll(failures());
-        return String.join("\n", lines) + "\n";
+        return table(title, head + "\n|---|---|--:|--:|--:|--:|\n", match -> cells(match, sizes), sizes);
     }
 
-    private static List<Measure> headlines(Scenario scenario) {
-        return switch (scenario.workload) {
-            case ALONE, HAND_OFF, TURNS -> List.of(P50);
-            case DISTINCT, ONE_NAME, QUEUE -> List.of(RATE);
-            case HOLD -> List.of(HEAP, REQUEST_RATE);
-            case RESTART -> List.of(LONGEST_GAP);
-            case BUSY -> List.of(RATE, P99);
-        };
+    private String cells(Match match, Scenario... sizes) {
+        String usual = "-";
+        StringBuilder cells = new StringBuilder();
+        for (Scenario scenario : sizes) {
+            for (Measure measure : scenario.headlines()) {
+                String name = bestName(scenario, measure, match);
+                usual = usual.equals("-") ? name : usual;
+                cells.append(" | ")
+                        .append(number(run.median(scenario, measure, match.own)))
+                        .append(
+                                scenario.isHeld()
+                                        ? " / " + best(scenario, measure, match.rivals)
+                                        : " (" + ratios(scenario, measure, match) + ")")
+                        .append(name.equals(usual) || name.equals("-") ? "" : ", " + name);
+            }
+        }
+        return usual + cells;
     }
 
-    private List<String> table(Scenario scenario, Measure measure) {
-        List<String> rows = ours.stream()
-                .filter(peer -> Double.isFinite(value(scenario, measure, peer)))
-                .map(peer -> row(scenario, measure, peer))
+    private String table(String title, String head, Function<Match, String> cells, Scenario... scenarios) {
+        String rows = matches.stream()
+                .filter(match -> Arrays.stream(scenarios).anyMatch(scenario -> isMeasured(scenario, match)))
+                .map(match -> "| " + match.name + " | " + cells.apply(match) + " |\n")
+                .collect(Collectors.joining());
+        return rows.isEmpty() ? "" : "**" + title + "**\n\n" + head + rows + "\n";
+    }
+
+    private boolean isMeasured(Scenario scenario, Match match) {
+        return match.rivals.stream().anyMatch(rival -> rival.takesPart(scenario))
+                && !Double.isNaN(run.median(scenario, scenario.headlines().get(0), match.own));
+    }
+
+    private String best(Scenario scenario, Measure measure, List<Peer> peers) {
+        return run.best(scenario, measure, peers)
+                .map(peer -> number(run.median(scenario, measure, peer)))
+                .orElse("-");
+    }
+
+    private String bestName(Scenario scenario, Measure measure, Match match) {
+        return run.best(scenario, measure, match.rivals).map(peer -> peer.title).orElse("-");
+    }
+
+    private List<Double> ratioOfEachRun(Scenario scenario, Measure measure, Match match) {
+        return runs.stream()
+                .map(each -> each.ratio(scenario, measure, match.own, match.rivals))
                 .toList();
-        if (rows.isEmpty()) {
-            return rows;
-        }
-        List<String> lines = new ArrayList<>(List.of(
-                "**" + scenario + ":** " + measure.heading().replace(" us", " ms"),
-                "",
-                "| store | Mortise | best peer | its figure | ratio |",
-                "|---|--:|---|--:|--:|"));
-        lines.addAll(rows);
-        lines.add("");
-        return lines;
     }
 
-    /** The ratio is above 1 if Mortise did better. */
-    private String row(Scenario scenario, Measure measure, Peer peer) {
-        double unit = measure.unit.equals("us") ? 1e3 : 1;
-        double own = value(scenario, measure, peer);
-        Optional<Peer> best = bestRival(scenario, measure, peer);
-        double other = best.map(rival -> value(scenario, measure, rival)).orElse(Double.NaN);
-        return "| "
-                + String.join(
-                        " | ",
-                        name(peer),
-                        number(own / unit),
-                        best.map(rival -> rival.title).orElse("-"),
-                        number(other / unit),
-                        Report.number(measure.lowerIsBetter ? other / own : own / other))
-                + " |";
+    private String ratios(Scenario scenario, Measure measure, Match match) {
+        return ratioOfEachRun(scenario, measure, match).stream()
+                .map(Summary::number)
+                .collect(Collectors.joining(", "));
     }
 
-    private Optional<Peer> bestRival(Scenario scenario, Measure measure, Peer peer) {
-        return peer.rivals(scenario).stream()
-                .filter(rival -> Double.isFinite(value(scenario, measure, rival)))
-                .min(Comparator.comparingDouble(
-                        rival -> value(scenario, measure, rival) * (measure.lowerIsBetter ? 1 : -1)));
-    }
-
-    /** Failures are listed for every run, because a median would hide one. */
-    private List<String> failures() {
-        List<String> lines = new ArrayList<>();
-        for (int i = 0; i < runs.size(); i++) {
-            for (Results.Row row : runs.get(i).rows()) {
-                String where = "- Run " + (i + 1) + ", " + row.peer.tier().title + " (" + row.scenario.letter + "), "
-                        + row.peer.title + ": ";
-                if (row.failure != null) {
-                    lines.add(where + row.failure);
-                }
-                for (Measure measure : List.of(OVERLAPS, LOST, FAILED_WAITS, FAILED_RELEASES, FAILED_CALLS)) {
-                    if (row.worst(measure) > 0) {
-                        lines.add(where + measure.label + " " + number(row.worst(measure)));
+    /** Where the runs disagree on who is ahead, the CPU where Mortise loses, and every failure. */
+    private String notes() {
+        StringBuilder notes = new StringBuilder();
+        for (Scenario scenario : Scenario.values()) {
+            for (Match match : matches) {
+                String where = match.name + ", " + scenario;
+                for (Measure measure : scenario.headlines()) {
+                    List<Double> ratios = ratioOfEachRun(scenario, measure, match);
+                    if (ratios.stream().anyMatch(ratio -> ratio < 1)
+                            && ratios.stream().anyMatch(ratio -> ratio > 1)) {
+                        notes.append("- The runs disagree on %s, %s: %s\n"
+                                .formatted(where, measure.label, ratios(scenario, measure, match)));
                     }
                 }
+                Measure lead = scenario.headlines().get(0);
+                if (!scenario.isHeld() && run.ratio(scenario, lead, match.own, match.rivals) < 1) {
+                    Peer rival = run.best(scenario, lead, match.rivals).orElseThrow();
+                    notes.append("- Behind on %s: %s; %s\n"
+                            .formatted(where, cpu(scenario, match.own), cpu(scenario, rival)));
+                }
             }
         }
-        return lines;
-    }
-
-    /** An SVG plot of the busy service with 200 threads, above the other two scenarios with a network delay. */
-    String plot() {
-        List<Peer> withFloor =
-                ours.stream().filter(peer -> peer.takesPart(REMOTE_ALONE)).toList();
-        int second = 110 + BUSY_PITCH * ours.size();
-        Map<String, Object> busy = section(
-                "Busy service: 200 threads lock new names and work for 5 ms",
-                80,
-                labels(ours, BUSY_PITCH, 17),
-                panel(150, "Locks per second; longer is better", bars(BUSY_200, RATE, ours, BUSY_PITCH)),
-                panel(520, "Acquire and release, p99 in ms; shorter is better", bars(BUSY_200, P99, ours, BUSY_PITCH)));
-        Map<String, Object> quiet = section(
-                "Light load: medians; shorter is better",
-                second + 30,
-                labels(withFloor, PITCH, 24),
-                panel(150, "Acquire and release, ms", bars(REMOTE_ALONE, P50, withFloor, PITCH)),
-                panel(520, "Hand-off, ms", bars(REMOTE_HAND_OFF, P50, withFloor, PITCH)));
-        return Report.render(
-                "summary.svg",
-                Map.of("sections", List.of(busy, quiet), "height", second + 36 + PITCH * withFloor.size()));
-    }
-
-    private static Map<String, Object> section(
-            String heading,
-            int top,
-            List<Map<String, Object>> labels,
-            Map<String, Object> left,
-            Map<String, Object> right) {
-        return Map.of("heading", heading, "top", top, "labels", labels, "panels", List.of(left, right));
-    }
-
-    private static Map<String, Object> panel(int left, String title, List<Map<String, Object>> bars) {
-        return Map.of("left", left, "title", title, "bars", bars);
-    }
-
-    private static List<Map<String, Object>> labels(List<Peer> peers, int pitch, int baseline) {
-        List<Map<String, Object>> labels = new ArrayList<>();
-        peers.forEach(peer -> labels.add(Map.of("text", name(peer), "top", pitch * labels.size() + baseline)));
-        return labels;
-    }
-
-    /** A bar of more than four times Mortise's longest is cut off, so that the others stay readable. */
-    private List<Map<String, Object>> bars(Scenario scenario, Measure measure, List<Peer> peers, int pitch) {
-        List<Map<String, Double>> groups =
-                peers.stream().map(peer -> group(scenario, measure, peer)).toList();
-        double limit = 4 * finiteMax(peers.stream().mapToDouble(peer -> value(scenario, measure, peer)));
-        double most = Math.min(
-                limit,
-                finiteMax(groups.stream()
-                        .flatMap(group -> group.values().stream())
-                        .mapToDouble(value -> value)));
-        List<Map<String, Object>> bars = new ArrayList<>();
-        for (int i = 0; i < groups.size(); i++) {
-            int top = pitch * i;
-            for (Map.Entry<String, Double> bar : groups.get(i).entrySet()) {
-                double value = bar.getValue();
-                long width = Double.isFinite(value) ? Math.round(Math.min(1, value / most) * PLOT_WIDTH) : 0;
-                bars.add(Map.of(
-                        "kind",
-                        bar.getKey(),
-                        "top",
-                        top,
-                        "width",
-                        width,
-                        "after",
-                        width + 4,
-                        "value",
-                        number(measure == RATE ? value : value / 1e3) + (value > most ? " (cut)" : "")));
-                top += 13;
+        for (int i = 0; i < runs.size(); i++) {
+            for (Results.Row row : runs.get(i).rows()) {
+                String where =
+                        "- Run " + (i + 1) + ", " + row.peer.tier.title + ", " + row.scenario + ", " + row.peer.title;
+                failures(row).forEach(failure -> notes.append(where + ": " + failure + "\n"));
             }
         }
-        return bars;
+        return notes.toString();
     }
 
-    /** The values of the floor if there is one, of Mortise and of the best peer, by the style of their bars. */
-    private Map<String, Double> group(Scenario scenario, Measure measure, Peer peer) {
-        Map<String, Double> group = new LinkedHashMap<>();
-        Peer floor = peer.floor(scenario);
-        if (floor != null) {
-            group.put("floor", value(scenario, measure, floor));
-        }
-        group.put("mortise", value(scenario, measure, peer));
-        group.put(
-                "peer",
-                bestRival(scenario, measure, peer)
-                        .map(rival -> value(scenario, measure, rival))
-                        .orElse(Double.NaN));
-        return group;
+    private String cpu(Scenario scenario, Peer peer) {
+        return String.format(
+                Locale.ROOT,
+                "%s needs %.3f ms of client CPU a lock and %.3f of the server's",
+                peer.title,
+                run.median(scenario, Measure.CPU, peer),
+                run.median(scenario, Measure.SERVER_CPU, peer));
     }
 
-    private static double finiteMax(DoubleStream values) {
-        return values.filter(Double::isFinite).max().orElse(1);
+    /** Sums all rounds, because a median would hide a failure. */
+    private static Stream<String> failures(Results.Row row) {
+        return Stream.concat(
+                Stream.ofNullable(row.failure),
+                Stream.of(Measure.OVERLAPS, Measure.LOST, Measure.FAILED_CALLS)
+                        .filter(measure -> row.values(measure).sum() > 0)
+                        .map(measure ->
+                                measure.label + " " + (long) row.values(measure).sum()));
     }
 
-    private static String name(Peer peer) {
-        int strategy = peer.title.indexOf(", ");
-        return peer.tier().title + (strategy < 0 ? "" : peer.title.substring(strategy + 1));
-    }
-
-    private double value(Scenario scenario, Measure measure, Peer peer) {
-        return Results.median(runs.stream()
-                .mapToDouble(run -> run.median(scenario, measure, peer))
-                .filter(Double::isFinite)
-                .toArray());
+    /** One line with all of a peer's medians, which the tables give only for the best peer. */
+    static String details(Results results, Results.Row row) {
+        Stream<String> medians = Arrays.stream(Measure.values())
+                .filter(measure -> measure.compareTo(Measure.COUNT) < 0
+                        && row.values(measure).count() > 0)
+                .map(measure -> measure.label + " " + number(results.median(row.scenario, measure, row.peer)));
+        return Stream.concat(medians, failures(row))
+                .collect(Collectors.joining(
+                        ", ", row.peer.tier.title + ", " + row.scenario + ", " + row.peer.title + ": ", ""));
     }
 
     private static String number(double value) {
-        return Report.number(value).replaceFirst("\\.0+$", "");
+        int digits = Math.abs(value) >= 100 || value == 0 ? 0 : Math.abs(value) >= 10 ? 1 : 2;
+        return Double.isFinite(value) ? String.format(Locale.ROOT, "%,." + digits + "f", value) : "-";
     }
 }

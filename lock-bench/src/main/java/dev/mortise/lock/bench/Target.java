@@ -6,13 +6,9 @@ import java.util.stream.Collectors;
 /**
  * The servers that a client connects to.
  *
- * @param lean whether the client is one of many in its process, and must keep its pools small
+ * @param lean whether the client is one of several in its process, and must keep its pools small
  */
-record Target(List<Integer> ports, Deployment deployment, boolean lean) {
-    Target {
-        ports = List.copyOf(ports);
-    }
-
+record Target(Tier tier, List<Integer> ports, boolean lean) {
     int port() {
         return ports.get(0);
     }

@@ -22,11 +22,9 @@ final class Waiters {
 
     // Guarded by this.
     private final Histogram handOffs = new Histogram(TimeUnit.MINUTES.toNanos(10), 3);
-    private long since = System.nanoTime();
     private long acquisitions;
     private long overlaps;
-    private long failedWaits;
-    private long failedReleases;
+    private long failedCalls;
     private int holders;
     private @Nullable Long released;
     private boolean stopped;
@@ -39,20 +37,7 @@ final class Waiters {
         thread.start();
     }
 
-    int size() {
-        return threads.size();
-    }
-
-    /** Forgets what was counted so far. */
-    synchronized void reset() {
-        handOffs.reset();
-        since = System.nanoTime();
-        overlaps = 0;
-        failedWaits = 0;
-        failedReleases = 0;
-    }
-
-    /** Lets each client finish its turn. A client that is still waiting after the limit counts as a failed wait. */
+    /** Lets each client finish its turn. A client that is still waiting after the limit counts as a failed call. */
     void stop(Duration limit) throws InterruptedException {
         synchronized (this) {
             stopped = true;
@@ -62,35 +47,33 @@ final class Waiters {
         for (Thread thread : threads) {
             TimeUnit.NANOSECONDS.timedJoin(thread, end - System.nanoTime());
             synchronized (this) {
-                failedWaits += thread.isAlive() ? 1 : 0;
+                failedCalls += thread.isAlive() ? 1 : 0;
             }
         }
     }
 
     synchronized void into(Map<Measure, Double> results) {
-        long now = System.nanoTime();
-        double count = (double) handOffs.getTotalCount();
-        long openGap = holders == 0 && released != null ? now - released : 0;
-        results.put(Measure.P50, count == 0 ? Double.NaN : handOffs.getValueAtPercentile(50) / 1e3);
-        results.put(Measure.P99, count == 0 ? Double.NaN : handOffs.getValueAtPercentile(99) / 1e3);
-        results.put(Measure.LONGEST_GAP, Math.max(openGap, handOffs.getMaxValue()) / 1e6);
-        results.put(Measure.COUNT, count);
-        results.put(Measure.RATE, count / ((now - since) / 1e9));
+        long count = handOffs.getTotalCount();
+        results.put(Measure.P50, count == 0 ? Double.NaN : handOffs.getValueAtPercentile(50) / 1e6);
+        results.put(Measure.COUNT, (double) count);
         results.put(Measure.OVERLAPS, (double) overlaps);
-        results.put(Measure.FAILED_WAITS, (double) failedWaits);
-        results.put(Measure.FAILED_RELEASES, (double) failedReleases);
+        results.put(Measure.FAILED_CALLS, (double) failedCalls);
     }
 
     private void run(LockHandle handle) {
         try {
             long turn = -1;
             while (awaitTurnAfter(turn)) {
-                if (acquire(handle)) {
+                try {
+                    handle.acquire();
                     turn = enter();
                     TimeUnit.MILLISECONDS.sleep(HOLD_MILLIS);
                     leave();
-                    release(handle);
-                } else {
+                    handle.release();
+                } catch (InterruptedException e) {
+                    throw e;
+                } catch (Exception e) {
+                    fail(e);
                     TimeUnit.MILLISECONDS.sleep(PAUSE_AFTER_FAILURE_MILLIS);
                 }
             }
@@ -99,35 +82,9 @@ final class Waiters {
         }
     }
 
-    private boolean acquire(LockHandle handle) throws InterruptedException {
-        try {
-            handle.acquire();
-            return true;
-        } catch (InterruptedException e) {
-            throw e;
-        } catch (Exception e) {
-            synchronized (this) {
-                report(failedWaits++, e);
-            }
-            return false;
-        }
-    }
-
-    private void release(LockHandle handle) throws InterruptedException {
-        try {
-            handle.release();
-        } catch (InterruptedException e) {
-            throw e;
-        } catch (Exception e) {
-            synchronized (this) {
-                report(failedReleases++, e);
-            }
-        }
-    }
-
-    private static void report(long earlierFailures, Exception failure) {
-        if (earlierFailures == 0) {
-            System.err.println("bench: first failure of its kind: " + failure);
+    private synchronized void fail(Exception failure) {
+        if (failedCalls++ == 0) {
+            System.err.println("bench: the round's first failure: " + failure);
         }
     }
 

@@ -5,12 +5,12 @@ import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
-import java.lang.management.ManagementFactory;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.EnumMap;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -25,34 +25,24 @@ import org.jspecify.annotations.Nullable;
  * or {@code failed …}. It exits when its input closes.
  *
  * <ul>
- * <li>{@code connect DEPLOYMENT PORT…} opens a client, and returns the monotonic clock.
- * <li>{@code ready SCENARIO NAME} prepares a round.
- * <li>{@code go NANOS START} runs the round, from a time of the machine's monotonic clock.
+ * <li>{@code ready SCENARIO PORT…} prepares a round, on names that were never used.
+ * <li>{@code go NANOS} runs the round.
  * <li>{@code finish} ends the round, and returns the measures that are known only then.
  * </ul>
  */
 final class Worker {
-    private static final int HELD_DURING_RESTART = 100;
     private static final Duration LAST_TURNS = Duration.ofSeconds(10);
 
     private final Peer peer;
-    private final Target target;
-    private final int threadsBefore = liveThreads();
-    private final Session session;
-
-    /** Each waiter has its own client. */
-    private final List<Session> clients = new ArrayList<>();
-
+    private final Map<Target, List<Session>> clients = new HashMap<>();
     private final List<LockHandle> handles = new ArrayList<>();
-    private Scenario scenario = Scenario.ALONE;
-    private String prefix = "";
-    private Waiters waiters = new Waiters();
+    private Scenario scenario = Scenario.ONE_THREAD;
+    private int round;
+    private @Nullable BusyService busy;
     private @Nullable HeldLocks held;
 
-    private Worker(Peer peer, Deployment deployment, List<Integer> ports) throws Exception {
+    private Worker(Peer peer) {
         this.peer = peer;
-        target = new Target(ports, deployment, true);
-        session = peer.open(new Target(ports, deployment, false));
     }
 
     /** The only argument is the peer's name. */
@@ -66,19 +56,11 @@ final class Worker {
         Thread reader = new Thread(() -> read(lines), "reader");
         reader.setDaemon(true);
         reader.start();
-        Worker worker = null;
+        Worker worker = new Worker(Peer.valueOf(args[0]));
         while (true) {
             String[] words = lines.take().split(" ", -1);
             try {
-                if (words[0].equals("connect")) {
-                    worker = new Worker(
-                            Peer.valueOf(args[0]),
-                            Deployment.valueOf(words[1]),
-                            Arrays.stream(words).skip(2).map(Integer::valueOf).toList());
-                    answers.println("done " + System.nanoTime());
-                } else {
-                    answers.println("done" + Objects.requireNonNull(worker).obey(words));
-                }
+                answers.println("done" + worker.obey(words));
             } catch (Exception | LinkageError e) {
                 answers.println(failed(e));
             }
@@ -104,8 +86,11 @@ final class Worker {
         Map<Measure, Double> results = new EnumMap<>(Measure.class);
         StringBuilder answer = new StringBuilder();
         switch (words[0]) {
-            case "ready" -> ready(Scenario.valueOf(words[1]), words[2]);
-            case "go" -> go(Long.parseLong(words[1]), Long.parseLong(words[2]), results, answer);
+            case "ready" ->
+                ready(
+                        Scenario.valueOf(words[1]),
+                        Arrays.stream(words).skip(2).map(Integer::valueOf).toList());
+            case "go" -> go(Long.parseLong(words[1]), results);
             case "finish" -> finish(results);
             default -> throw new IllegalArgumentException("unknown command " + words[0]);
         }
@@ -114,72 +99,49 @@ final class Worker {
         return answer.toString();
     }
 
-    private void ready(Scenario next, String name) throws Exception {
+    private void ready(Scenario next, List<Integer> ports) throws Exception {
         scenario = next;
-        if (scenario.workload != Workload.QUEUE) {
-            // Handles are left over if the last round failed.
-            handles.clear();
-        }
-        switch (scenario.workload) {
-            case ALONE, HAND_OFF -> handles.add(session.handle(name));
-            case ONE_NAME, DISTINCT -> {
+        String name = peer.name() + "-" + ++round;
+        // Handles are left over if the last round failed.
+        handles.clear();
+        switch (scenario) {
+            case ONE_THREAD, HOT_LOCK, HAND_OFF -> {
                 for (int i = 0; i < scenario.size; i++) {
-                    handles.add(session.handle(scenario.workload == Workload.DISTINCT ? name + "-" + i : name));
+                    handles.add(
+                            client(ports, scenario == Scenario.HAND_OFF ? i : 0).handle(name));
                 }
             }
-            case HOLD -> held = new HeldLocks(session, name, scenario.size);
-            case BUSY -> prefix = name;
-            case TURNS, QUEUE -> addWaiters(name);
-            case RESTART -> {
-                held = new HeldLocks(session, name, HELD_DURING_RESTART);
-                addWaiters(name);
-                waiters.reset();
-            }
+            case BUSY, BUSY_2000 -> busy = new BusyService(client(ports, 0), name);
+            case HELD_1000, HELD_10000 -> held = new HeldLocks(client(ports, 0), name, scenario.size);
         }
     }
 
-    /** Connects all clients first, because waiters that poll would slow that down. */
-    private void addWaiters(String name) throws Exception {
-        while (clients.size() < scenario.size) {
-            clients.add(peer.open(target));
+    /** Opens a client on its first use, and keeps it for later rounds. */
+    private Session client(List<Integer> ports, int index) throws Exception {
+        Target target = new Target(peer.tier, ports, scenario == Scenario.HAND_OFF);
+        List<Session> open = clients.computeIfAbsent(target, key -> new ArrayList<>());
+        if (index == open.size()) {
+            open.add(peer.opener.open(target));
         }
-        while (handles.size() < scenario.size) {
-            handles.add(clients.get(handles.size()).handle(name));
-        }
-        handles.subList(waiters.size(), handles.size()).forEach(waiters::add);
+        return open.get(index);
     }
 
-    private void go(long nanos, long start, Map<Measure, Double> results, StringBuilder holds) throws Exception {
-        switch (scenario.workload) {
-            case ALONE, ONE_NAME -> Loops.play(handles, true, nanos, start, results);
-            case DISTINCT -> Loops.play(handles, false, nanos, start, results);
+    private void go(long nanos, Map<Measure, Double> results) throws Exception {
+        switch (scenario) {
+            case ONE_THREAD, HOT_LOCK -> Loops.play(handles, nanos, results);
             case HAND_OFF -> {
-                for (long[] hold : Loops.handOff(handles.get(0), nanos, start)) {
-                    holds.append(" hold:").append(hold[0]).append(':').append(hold[1]);
-                }
-            }
-            case HOLD -> {
-                long cpu = Loops.SYSTEM.getProcessCpuTime();
+                Waiters waiters = new Waiters();
+                handles.forEach(waiters::add);
                 TimeUnit.NANOSECONDS.sleep(nanos);
-                results.put(Measure.CPU_RATE, (Loops.SYSTEM.getProcessCpuTime() - cpu) / 1e6 / (nanos / 1e9));
-                results.put(Measure.THREADS, (double) liveThreads() - threadsBefore);
-            }
-            case TURNS, QUEUE -> {
-                waiters.reset();
-                TimeUnit.NANOSECONDS.sleep(nanos);
+                waiters.stop(LAST_TURNS);
                 waiters.into(results);
             }
-            case BUSY -> new BusyService(session, prefix).play(scenario.size, nanos, results);
-            case RESTART -> throw new IllegalStateException("a restart runs from ready to finish");
+            case BUSY, BUSY_2000 -> Objects.requireNonNull(busy).play(scenario.size, nanos, results);
+            case HELD_1000, HELD_10000 -> TimeUnit.NANOSECONDS.sleep(nanos);
         }
     }
 
     private void finish(Map<Measure, Double> results) throws Exception {
-        waiters.stop(LAST_TURNS);
-        if (scenario.workload == Workload.RESTART) {
-            waiters.into(results);
-        }
-        waiters = new Waiters();
         if (held != null) {
             held.finish(results);
             held = null;
@@ -188,9 +150,5 @@ final class Worker {
             handle.close();
         }
         handles.clear();
-    }
-
-    private static int liveThreads() {
-        return ManagementFactory.getThreadMXBean().getThreadCount();
     }
 }

@@ -78,7 +78,7 @@ final class LoadsTest {
 
     @Test
     void overlapsAreCounted() throws InterruptedException {
-        assertThat(runUntil(Measure.OVERLAPS, 4, new Unlocked())).containsEntry(Measure.FAILED_WAITS, 0.0);
+        assertThat(runUntil(Measure.OVERLAPS, 4, new Unlocked())).containsEntry(Measure.FAILED_CALLS, 0.0);
     }
 
     @Test
@@ -89,7 +89,7 @@ final class LoadsTest {
                 throw new IOException("expected by the test");
             }
         };
-        assertThat(runUntil(Measure.FAILED_WAITS, 1, failing)).containsEntry(Measure.COUNT, 0.0);
+        assertThat(runUntil(Measure.FAILED_CALLS, 1, failing)).containsEntry(Measure.COUNT, 0.0);
     }
 
     @Test
@@ -104,7 +104,7 @@ final class LoadsTest {
         });
         await().until(never::hasQueuedThreads);
         waiters.stop(Duration.ofMillis(1));
-        assertThat(counts(waiters)).containsEntry(Measure.FAILED_WAITS, 1.0);
+        assertThat(counts(waiters)).containsEntry(Measure.FAILED_CALLS, 1.0);
         never.release();
     }
 

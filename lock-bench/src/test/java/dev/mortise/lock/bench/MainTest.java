@@ -47,37 +47,6 @@ final class MainTest {
         assertThat(folder).isEmptyDirectory();
     }
 
-    /** A run prints its results, writes the page, and leaves no other files. */
-    @Test
-    void a_run(@TempDir Path folder) throws Exception {
-        Path page = folder.resolve("page.html");
-        Path work = Files.createDirectory(folder.resolve("work"));
-        Process process = start(
-                work,
-                "--only",
-                "redis",
-                "--peers",
-                "bare_pair,rlock",
-                "--scenarios",
-                "a",
-                "--rounds",
-                "1",
-                "--seconds",
-                "0.2",
-                "--warm-up",
-                "0.2",
-                "--html",
-                page.toString());
-        String out = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-        assertThat(process.waitFor()).as(out).isZero();
-        assertThat(out).contains("bare: two scripts", "Redisson RLock");
-        assertThat(Pages.parse(Files.readString(page))
-                        .getElementsByTagName("svg")
-                        .getLength())
-                .isEqualTo(2);
-        assertThat(left(work)).isEmpty();
-    }
-
     /** Ctrl-C in the middle ends the servers and the processes, and removes their folders. */
     @Test
     void interrupted(@TempDir Path folder) throws Exception {
@@ -86,9 +55,9 @@ final class MainTest {
                 "--only",
                 "redis",
                 "--scenarios",
-                "d",
+                "hand-off",
                 "--peers",
-                "bare_list",
+                "mortise_redis",
                 "--seconds",
                 "600",
                 "--warm-up",
@@ -102,7 +71,7 @@ final class MainTest {
                 line = out.readLine();
             }
             started = process.descendants().toList();
-            assertThat(started).hasSize(5);
+            assertThat(started).hasSize(2);
             new ProcessBuilder("kill", "-s", "INT", String.valueOf(process.pid()))
                     .inheritIO()
                     .start()
@@ -124,8 +93,8 @@ final class MainTest {
         Process process = start(
                 folder,
                 "--only=redis,zookeeper",
-                "--peers=bare_pair,bare_node",
-                "--scenarios=a",
+                "--peers=floor_redis,floor_zookeeper",
+                "--scenarios=one-thread",
                 "--rounds=1",
                 "--seconds=0.1",
                 "--warm-up=0.1",
@@ -134,11 +103,12 @@ final class MainTest {
             List<String> first = out.lines()
                     .takeWhile(line -> !line.contains("ZooKeeper: warming up"))
                     .toList();
-            assertThat(first).contains("Redis: (a) one thread, one name");
-            assertThat(ResultsFile.read(saved).rounds(Scenario.ALONE, Peer.BARE_PAIR))
+            assertThat(first).anyMatch(line -> line.startsWith("Redis took "));
+            assertThat(Results.read(saved).row(Scenario.ONE_THREAD, Peer.FLOOR_REDIS).rounds)
                     .hasSize(1);
-            assertThat(out.lines().toList()).contains("ZooKeeper: (a) one thread, one name");
+            assertThat(out.lines().toList()).anyMatch(line -> line.startsWith("ZooKeeper, one-thread, floor: locks/s"));
             assertThat(process.waitFor()).isZero();
+            assertThat(left(folder)).containsExactly(saved.toFile());
         } finally {
             process.destroy();
         }
@@ -160,6 +130,5 @@ final class MainTest {
         assertThat(Main.run("--rounds", "0")).isEqualTo(2);
         assertThat(Main.run("--seconds", "-1")).isEqualTo(2);
         assertThat(Main.run("--save", "no/such/folder/run.tsv")).isEqualTo(2);
-        assertThat(Main.run("--plot", "plot.svg")).isEqualTo(2);
     }
 }

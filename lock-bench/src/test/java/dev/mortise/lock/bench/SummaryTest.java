@@ -14,64 +14,69 @@ import org.junit.jupiter.api.io.TempDir;
 final class SummaryTest {
     private static void add(Results results, Scenario scenario, Peer peer, Measure measure, double... rounds) {
         for (double value : rounds) {
-            results.row(scenario, peer).rounds.add(new Sample(Map.of(measure, value), Map.of("evalsha", 2.0)));
+            results.row(scenario, peer).rounds.add(Map.of(measure, value));
         }
     }
 
     private static Results run(double... ours) {
         Results results = new Results();
-        add(results, Scenario.REMOTE_ALONE, Peer.BARE_PAIR, Measure.P50, 400, 400, 400);
-        add(results, Scenario.REMOTE_ALONE, Peer.MORTISE_REDIS, Measure.P50, ours);
-        add(results, Scenario.REMOTE_ALONE, Peer.RLOCK, Measure.P50, 900, 900, 900);
-        add(results, Scenario.REMOTE_ALONE, Peer.SPRING, Measure.P50, 600, 600, 600);
+        add(results, Scenario.ONE_THREAD, Peer.FLOOR_REDIS, Measure.P50, 4);
+        add(results, Scenario.ONE_THREAD, Peer.MORTISE_REDIS, Measure.P50, ours);
+        add(results, Scenario.ONE_THREAD, Peer.RLOCK, Measure.P50, 9);
+        add(results, Scenario.ONE_THREAD, Peer.SPRING, Measure.P50, 6);
         return results;
     }
 
     @Test
-    void aFigureIsTheMedianOfTheRunsMedians() {
-        Summary summary = new Summary(List.of(run(400, 400, 400), run(400, 500, 500), run(400, 800, 800)));
-        assertThat(summary.markdown())
-                .contains("p50 ms", "| Redis | 0.50 | Spring Integration, pub/sub | 0.60 | 1.20 |")
-                .doesNotContain("etcd", "busy");
-        assertThat(Pages.parse(summary.plot()).getDocumentElement().getTextContent())
-                .containsSubsequence("0.40", "0.50", "0.60");
+    void aFigureIsTheMedianOfTheRounds() {
+        assertThat(new Summary(List.of(run(4, 5, 50))).markdown())
+                .contains("| Redis | 4.00 | 5.00 | Spring Integration | 6.00 | 1.20 |")
+                .doesNotContain("etcd", "busy", "fences", "disagree");
     }
 
     @Test
-    void theBusyServiceIsComparedWithTheBestPeer() {
-        Results results = run(400);
-        add(results, Scenario.BUSY_200, Peer.MORTISE_REDIS, Measure.RATE, 7000);
-        add(results, Scenario.BUSY_200, Peer.RLOCK, Measure.RATE, 3000);
-        add(results, Scenario.BUSY_200, Peer.SHEDLOCK, Measure.RATE, 8000);
-        Summary summary = new Summary(List.of(results));
-
-        assertThat(summary.markdown()).contains("| Redis | 7,000 | ShedLock, polled | 8,000 | 0.88 |");
-        assertThat(Pages.parse(summary.plot()).getDocumentElement().getTextContent())
-                .containsSubsequence("7,000", "8,000", "0.40")
-                .doesNotContain("3,000");
+    void twoRunsShowBothRatiosAndTheirDisagreement() {
+        assertThat(new Summary(List.of(run(5), run(8))).markdown())
+                .contains("| 6.00 | 1.20, 0.75 |", "- The runs disagree on Redis, one-thread, p50 ms: 1.20, 0.75");
     }
 
     @Test
-    void aMedianHidesNoLostLock() {
-        List<Results> runs = List.of(new Results(), new Results(), new Results());
-        for (int i = 0; i < runs.size(); i++) {
-            add(runs.get(i), Scenario.RESTART, Peer.MORTISE_ETCD, Measure.LOST, i == 1 ? 7 : 0);
-        }
-        assertThat(new Summary(runs).markdown()).contains("- Run 2, etcd (k), Mortise lock-etcd: lost 7\n");
+    void theBusyServiceShowsTheBestPeerAndTheOneThatFences() {
+        Results results = new Results();
+        add(results, Scenario.BUSY, Peer.MORTISE_REDIS, Measure.RATE, 7000);
+        add(results, Scenario.BUSY, Peer.FENCED_LOCK, Measure.RATE, 3500);
+        add(results, Scenario.BUSY, Peer.SHEDLOCK, Measure.RATE, 8000);
+        add(results, Scenario.BUSY_2000, Peer.MORTISE_REDIS, Measure.P99, 100);
+        add(results, Scenario.BUSY_2000, Peer.SHEDLOCK, Measure.P99, 400);
+        add(results, Scenario.BUSY_2000, Peer.SPRING, Measure.P99, 300);
+
+        assertThat(new Summary(List.of(results)).markdown())
+                .contains(
+                        "| Redis | ShedLock | 7,000 (0.88) | - (-) | - (-) | 100 (3.00), Spring Integration |",
+                        "also fences | Redisson RFencedLock | 7,000 (2.00) |",
+                        "- Behind on Redis, busy: ");
+    }
+
+    @Test
+    void aMedianHidesNoOverlap() {
+        Results second = new Results();
+        add(second, Scenario.HOT_LOCK, Peer.MORTISE_ETCD, Measure.OVERLAPS, 0, 7, 0);
+        assertThat(new Summary(List.of(run(5), second)).markdown())
+                .contains("- Run 2, etcd, hot-lock, Mortise: overlaps 7\n");
     }
 
     @Test
     void savedResultsAreReadBack(@TempDir Path folder) throws IOException {
-        Results results = run(410, Double.NaN, 430);
-        results.row(Scenario.ALONE, Peer.RLOCK).failure = "no\tresponse";
+        Results results = run(4.1, Double.NaN, 4.3);
+        results.versions.add("Redis 7.0.15");
+        results.row(Scenario.BUSY, Peer.RLOCK).failure = "no response";
         Path file = folder.resolve("run.tsv");
-        ResultsFile.write(results, file);
-        Results read = ResultsFile.read(file);
-        assertThat(read.rounds(Scenario.REMOTE_ALONE, Peer.MORTISE_REDIS))
-                .isEqualTo(results.rounds(Scenario.REMOTE_ALONE, Peer.MORTISE_REDIS));
-        assertThat(read.row(Scenario.ALONE, Peer.RLOCK).failure).isEqualTo("no response");
+        results.write(file);
+        assertThat(new Summary(List.of(Results.read(file))).markdown())
+                .isEqualTo(new Summary(List.of(results)).markdown())
+                .contains("4.20", "Redis 7.0.15", "no response");
 
         Files.writeString(file, "<html>");
-        assertThatThrownBy(() -> ResultsFile.read(file)).hasMessageContainingAll("line 1", "--save");
+        assertThatThrownBy(() -> Results.read(file)).hasMessageContainingAll("line 1", "--save");
     }
 }
