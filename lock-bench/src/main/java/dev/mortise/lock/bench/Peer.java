@@ -114,9 +114,10 @@ enum Peer {
 
     /** Another library's name and version, from the name of its jar. */
     Optional<String> version() {
-        return Optional.ofNullable(library)
-                .map(type ->
-                        type.getProtectionDomain().getCodeSource().getLocation().getPath())
-                .map(path -> path.replaceFirst(".*/([^/]+?)-(\\d[^/]*)\\.jar$", "$1 $2"));
+        if (library == null) {
+            return Optional.empty();
+        }
+        String jar = library.getProtectionDomain().getCodeSource().getLocation().getPath();
+        return Optional.of(jar.replaceFirst(".*/([^/]+?)-(\\d[^/]*)\\.jar$", "$1 $2"));
     }
 }
