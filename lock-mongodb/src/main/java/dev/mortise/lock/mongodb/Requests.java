@@ -63,11 +63,17 @@ final class Requests {
     private final String store;
     private final Client client;
     private final long budget;
+    private volatile boolean standalone;
 
     Requests(String store, Client client, Duration callTimeout) {
         this.store = store;
         this.client = client;
         budget = callTimeout.toNanos() / 10 * 9; // The rest is for scheduling delays.
+    }
+
+    /** A standalone server acknowledges a write for a majority before it is in the journal, and a crash then loses it. */
+    void toStandaloneServer() {
+        standalone = true;
     }
 
     /** The deadline of a call that starts now, by {@link System#nanoTime()}. */
@@ -99,7 +105,9 @@ final class Requests {
         MongoDatabase database = client.database();
         try {
             client.checkConnections(deadline, threads);
-            return request.apply(within(deadline - System.nanoTime(), database));
+            MongoDatabase durable =
+                    standalone ? database.withWriteConcern(WriteConcern.W1.withJournal(true)) : database;
+            return request.apply(within(deadline - System.nanoTime(), durable));
         } catch (RejectedExecutionException e) {
             throw closed(operation);
         } catch (NoClassDefFoundError e) {

@@ -30,8 +30,12 @@ final class Setup {
 
     void run() {
         long deadline = requests.deadline();
-        boolean replicated =
-                requests.send("open", deadline, this::checkDeployment).containsKey("setName");
+        Document hello = requests.send("open", deadline, this::checkDeployment);
+        // A member has no setName until its replica set is initiated.
+        boolean replicated = hello.containsKey("setName") || hello.containsKey("isreplicaset");
+        if (!replicated) {
+            requests.toStandaloneServer();
+        }
         Document initial = new Document("format", Documents.FORMAT);
         Document stored = requests.send(
                 "open", deadline, database -> Documents.change(database, 0, initial, literal(false), initial));

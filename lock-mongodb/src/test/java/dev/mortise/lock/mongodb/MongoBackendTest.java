@@ -184,6 +184,20 @@ class MongoBackendTest {
     }
 
     @Test
+    void aStandaloneServerGrantsNothingBeforeItIsInTheJournal() {
+        try (MongoServer standalone = new MongoServer();
+                LockBackend locks = MongoLocks.over(standalone.admin().getDatabase("mortise"))) {
+            standalone.command(
+                    Document.parse("{configureFailPoint: 'pauseJournalFlusherBeforeFlush', mode: 'alwaysOn'}"));
+            assertThatThrownBy(() -> locks.acquire(Holds.claim("a", LONG), Duration.ZERO))
+                    .isInstanceOfSatisfying(
+                            LockStoreException.class,
+                            e -> assertThat(e.mayHaveTakenEffect()).isTrue());
+            standalone.command(Document.parse("{configureFailPoint: 'pauseJournalFlusherBeforeFlush', mode: 'off'}"));
+        }
+    }
+
+    @Test
     void anotherFormatAndAnUnreplicatedDatabaseAreRefused() {
         Documents.in(SERVER.admin().getDatabase("newer")).insertOne(new Document("_id", 0).append("format", 2));
         assertThatThrownBy(() -> LockClient.connect(SERVER.uri() + "/newer"))
