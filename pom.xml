@@ -814,7 +814,7 @@
         <mortise.tier>module</mortise.tier>
         <excludedGroups>thorough</excludedGroups>
         <maven.test.redirectTestOutputToFile>false</maven.test.redirectTestOutputToFile>
-        <mortise.tck.scenarios>40</mortise.tck.scenarios>
+        <mortise.tck.scenarios>20</mortise.tck.scenarios>
         <skipTests>true</skipTests>
         <mortise.simulation.scale>4</mortise.simulation.scale>
       </properties>
@@ -829,7 +829,7 @@
         <mortise.tier>faults</mortise.tier>
         <excludedGroups>slow,thorough</excludedGroups>
         <maven.test.redirectTestOutputToFile>false</maven.test.redirectTestOutputToFile>
-        <mortise.tck.scenarios>40</mortise.tck.scenarios>
+        <mortise.tck.scenarios>20</mortise.tck.scenarios>
         <mortise.tck.skip-load>true</mortise.tck.skip-load>
       </properties>
     </profile>

@@ -110,9 +110,7 @@ record Judge(
 
     /** The verdict has a try only if the request was sent. */
     private Played playCut(Scenario scenario, Step how, Duration lease, Place at) throws InterruptedException {
-        for (LockBackend client : at.clients()) {
-            reconnect(client, lease);
-        }
+        reconnect(at.clients().get(0), lease);
         RawPlayer player = player(scenario, lease, at);
         History history = player.play();
         int step = scenario.steps().indexOf(how) + 1;

@@ -353,6 +353,7 @@ final class Caller {
             boolean live = call.getAsBoolean() || mayBeResent;
             return event(of, op, live ? Outcome.DONE : Outcome.REFUSED, invoked, clock.now());
         } catch (RuntimeException e) {
+            of.unanswered = true;
             return unknown(of, op, invoked, e);
         }
     }
@@ -443,7 +444,8 @@ final class Caller {
     boolean hasShortClaimInDoubt() {
         return tries.values().stream()
                 .flatMap(List::stream)
-                .anyMatch(each -> each.unanswered && each.claim.lease().equals(lease));
+                .anyMatch(each ->
+                        each.unanswered && !each.released && each.claim.lease().equals(lease));
     }
 
     boolean isLatest(Grant grant) {
@@ -455,7 +457,7 @@ final class Caller {
     void releaseAll() {
         Stream.concat(tries.values().stream(), granted.values().stream())
                 .flatMap(List::stream)
-                .filter(each -> each.grant != null || each.unanswered)
+                .filter(each -> each.unanswered || (each.grant != null && !each.released))
                 .distinct()
                 .forEach(this::cleanUp);
     }

@@ -19,8 +19,10 @@ public final class Cuts {
     private static final Set<Kind> OWN =
             EnumSet.of(Kind.AGAIN, Kind.RENEW, Kind.RENEW_ALL, Kind.RELEASE, Kind.HAND_OFF, Kind.DETACH);
 
-    /** The calls for a grant of another client. */
-    private static final Set<Kind> FOREIGN = EnumSet.of(Kind.FOREIGN_RENEW, Kind.FOREIGN_ADOPT, Kind.ADOPT);
+    private static final Set<Kind> FOREIGN = EnumSet.range(Kind.FOREIGN_RELEASE, Kind.FOREIGN_ADOPT);
+
+    /** The methods that start a lease on a held lock. */
+    private static final Set<Kind> RESTARTS = EnumSet.of(Kind.RENEW, Kind.HAND_OFF, Kind.ADOPT, Kind.DETACH);
 
     /** A protocol's own frames count as requests, so a call can seem to have many. */
     private static final int MOST_REQUESTS = 6;
@@ -71,7 +73,10 @@ public final class Cuts {
         List<Case> all = new ArrayList<>();
         for (State state : State.values()) {
             for (Kind kind : kinds) {
-                if (state != State.FREE || !(OWN.contains(kind) || FOREIGN.contains(kind))) {
+                // Without a live claim, a detach is a renewal, and the last holder is as foreign as any.
+                boolean sameAsAnother = FOREIGN.contains(kind) || kind == Kind.DETACH;
+                boolean lacksClaim = state == State.FREE && (OWN.contains(kind) || kind == Kind.ADOPT);
+                if (state == State.HELD || !(sameAsAnother || lacksClaim)) {
                     all.add(new Call(state, new Step(kind, 0, 0, 0)));
                 }
             }
@@ -105,26 +110,27 @@ public final class Cuts {
     private record Call(State state, Step step) implements Case {
         @Override
         public void play(Player player, boolean proxied) throws Exception {
-            int requests = 0;
-            while (proxied && requests < MOST_REQUESTS && player.play(scenario("cut " + (requests + 1), "-long"))) {
+            Kind kind = step.kind();
+            int requests = 1;
+            while (proxied && requests < MOST_REQUESTS && player.play(scenario("stall " + (requests + 1), ""))) {
                 requests++;
             }
-            if (requests == 0) {
+            if (!proxied || !player.play(scenario("cut " + requests, "-long"))) {
                 player.play(scenario("cut 0", "-long"));
                 return;
             }
+            // Reconnects are slow, so earlier responses are lost only where the call has something to change or find.
+            for (int request = 1; request < requests && (state == State.HELD || kind == Kind.ACQUIRE); request++) {
+                player.play(scenario("cut " + request, "-long"));
+            }
             // A rival before the first request is an ordinary scenario, unless the caller relies on a lease or gives
             // up.
-            Kind kind = step.kind();
             boolean relies = state == State.HELD && (OWN.contains(kind) || kind == Kind.ADOPT);
             if (relies || (state == State.HELD && READS.contains(kind))) {
                 player.play(scenario("stall 1", relies ? "" : "-long"));
             }
-            for (int request = 2; request <= requests; request++) {
-                player.play(scenario("stall " + request, ""));
-            }
             // A delayed response differs from a delayed next request only if it is the last, and its lease ends.
-            if (relies ? kind != Kind.RELEASE : kind == Kind.ACQUIRE && state != State.HELD) {
+            if (state == State.HELD ? RESTARTS.contains(kind) : state == State.FREE && kind == Kind.ACQUIRE) {
                 player.play(scenario("stall " + -requests, ""));
             }
         }
