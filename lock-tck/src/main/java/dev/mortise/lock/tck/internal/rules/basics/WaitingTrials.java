@@ -16,6 +16,7 @@ import dev.mortise.lock.tck.internal.run.Trial;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
@@ -219,12 +220,15 @@ public final class WaitingTrials {
     private Future<Grant> startWaiter(String name, Duration lease, boolean releases) {
         Duration patience = limit.multipliedBy(2).plus(trial.guarantees().freedWithin(trial.lease()));
         AtomicReference<Claim> latest = new AtomicReference<>(Trial.claim(name, lease));
+        CompletableFuture<Boolean> running = new CompletableFuture<>();
         Future<Grant> waiter = start(() -> {
+            running.complete(true);
             for (; ; latest.set(Trial.claim(name, lease))) {
                 Claim claim = latest.get();
                 Attempt attempt = other.acquire(claim, patience);
                 if (attempt.grant().isPresent()) {
                     if (releases) {
+                        trial.pause(0.1); // Or a request that another waiter has already sent could find the lock free.
                         other.release(claim);
                     }
                     return attempt.grant().get();
@@ -234,6 +238,7 @@ public final class WaitingTrials {
         });
         trial.closeLater(() -> other.release(latest.get()));
         trial.closeLater(() -> waiter.cancel(true));
+        running.join();
         return waiter;
     }
 }
