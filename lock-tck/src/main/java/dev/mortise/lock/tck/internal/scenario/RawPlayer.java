@@ -96,7 +96,7 @@ public final class RawPlayer {
         return all.get(Math.floorMod(step.amount(), all.size()));
     }
 
-    /** Whether the request that a step {@code cut} or {@code stall} names was sent. If not, the scenario ends there. */
+    /** Whether the first {@code cut} or {@code stall} met its request. If not, the scenario ends there. */
     public boolean wasCut() {
         return wasCut;
     }
@@ -228,7 +228,7 @@ public final class RawPlayer {
         try {
             play(step);
         } finally {
-            wasCut = begun.settle() || lost.getAsBoolean();
+            wasCut |= begun.settle() || lost.getAsBoolean();
             caller.cut = null;
             heal();
         }
