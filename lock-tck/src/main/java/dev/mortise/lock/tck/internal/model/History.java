@@ -19,6 +19,9 @@ public final class History {
 
     private @Nullable Event wrong;
 
+    /** When the step {@code check} began. */
+    public volatile long checkedFrom = Long.MAX_VALUE;
+
     public synchronized void add(Event event) {
         events.add(event);
     }

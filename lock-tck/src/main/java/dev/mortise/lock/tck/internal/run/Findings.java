@@ -12,6 +12,7 @@ import dev.mortise.lock.tck.internal.model.History.Finding;
 import dev.mortise.lock.tck.internal.model.Rule;
 import dev.mortise.lock.tck.internal.rules.faults.FaultRun;
 import dev.mortise.lock.tck.internal.scenario.Scenario;
+import dev.mortise.lock.tck.internal.scenario.Step;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -112,14 +113,15 @@ public final class Findings {
             Scenario scenario, Duration lease, History history, Verdict verdict, boolean byProcesses) {
         verdict.tries().forEach((rule, many) -> tries.merge(rule, many, Integer::sum));
         for (Finding finding : verdict.findings()) {
-            failures.merge(
-                    finding.rule(),
-                    new Failure(scenario, lease, finding, history, byProcesses),
-                    (known, next) -> !byProcesses
-                                    && scenario.steps().size()
-                                            < known.scenario().steps().size()
-                            ? next
-                            : known);
+            Event call = finding.call();
+            boolean needsCheck = call == null || call.invoked() >= history.checkedFrom;
+            Scenario needed = needsCheck ? scenario : scenario.without(Step.Kind.CHECK);
+            Failure known = failures.get(finding.rule());
+            if (known == null
+                    || (!byProcesses
+                            && needed.steps().size() < known.scenario().steps().size())) {
+                failures.put(finding.rule(), new Failure(needed, lease, finding, history, byProcesses));
+            }
         }
     }
 

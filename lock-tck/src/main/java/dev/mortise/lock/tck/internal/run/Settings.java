@@ -48,6 +48,7 @@ public record Settings(
 
     public Settings {
         asked = Collections.unmodifiableSet(EnumSet.copyOf(asked));
+        tolerated = Set.copyOf(tolerated);
     }
 
     public static Settings fromSystemProperties(Set<Rule> asked) {
@@ -81,17 +82,7 @@ public record Settings(
                     "toleratedFailures() may contain only rules of chapter 8, but is " + numbers);
         }
         return new Settings(
-                clock,
-                delays,
-                seed,
-                scenarios,
-                prefix,
-                alone,
-                asked,
-                longer,
-                replay,
-                withProcesses,
-                Set.copyOf(numbers));
+                clock, delays, seed, scenarios, prefix, alone, asked, longer, replay, withProcesses, numbers);
     }
 
     /** Whether the run has real time, and more than one script. */

@@ -165,6 +165,7 @@ public final class RawPlayer {
 
     private void check() throws InterruptedException {
         long now = clock.now();
+        history.checkedFrom = Math.min(history.checkedFrom, now);
         for (Grant grant : shortHolders(now)) {
             clock.sleepUntil(grant.since() + part(900));
             probe(grant.name());
