@@ -144,7 +144,6 @@ final class Deployment implements AutoCloseable {
         servers.forEach(s -> s.ask("CONFIG", "RESETSTAT"));
     }
 
-    /** Whether every server has a lock key for the name. */
     /** Whether all servers have the same claim. A key of its owner's earlier attempt has another token. */
     boolean isEverywhere(String name) {
         Object claim = servers.get(0).ask("GET", lockKey(name));
