@@ -193,7 +193,10 @@ class PostgresStatementsTest {
                 Array owners = connection.createArrayOf("text", new String[] {"o~1", "o~2"});
                 Array tokens = connection.createArrayOf("bigint", new Long[] {1L, 1L});
                 String renew = dialect.statements().renew(List.of()).sql();
-                assertThat(plan(connection, renew, names, owners, tokens)).doesNotContain("Seq Scan on mortise_lock");
+                assertThat(plan(connection, renew, names, owners, tokens))
+                        .doesNotContain("Seq Scan on mortise_lock")
+                        .as("no step compares each claim of the batch with every other")
+                        .doesNotContain("Nested Loop", "(SubPlan");
                 statement.execute("ANALYZE mortise_lock");
             }
         }

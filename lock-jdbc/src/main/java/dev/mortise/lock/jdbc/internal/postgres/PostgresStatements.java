@@ -63,20 +63,23 @@ public final class PostgresStatements implements LockStatements {
                 + " l WHERE l.name = q.name AND l.owner <> q.owner" + " AND l.until_ms > " + NOW + ")");
         String lookUp = "SELECT l.format, l.strategy, l.owner, l.token, l.lease_ms, l.until_ms - (" + NOW + ") FROM "
                 + table + " l WHERE l.name = ?";
+        // The renewal has no join, because the planner would expect one row and choose a quadratic loop. IS TRUE keeps
+        // IN from becoming one.
+        String askedRows = " FROM " + table + " l WHERE name = ANY (ARRAY(SELECT name FROM asked)) AND " + knownRow
+                + " AND ((name, owner, token) IN (SELECT name, owner, token FROM asked)) IS TRUE";
         // The expiry is tested on the locked row, not on the statement's snapshot. A claim whose row matches in the
         // snapshot but could not be locked is omitted, because its state is unknown.
         renew = "WITH asked AS MATERIALIZED (SELECT a.name, a.owner, a.token, " + DURABLE + " AS durable"
                 + " FROM unnest(?::text[], ?::text[], ?::bigint[]) AS a(name, owner, token)),"
-                + " mine AS MATERIALIZED (SELECT l.name, l.owner, l.token, l.until_ms FROM asked a JOIN " + table + " l"
-                + " ON l.name = a.name AND l.owner = a.owner AND l.token = a.token AND " + knownRow
-                + " FOR NO KEY UPDATE OF l SKIP LOCKED),"
-                + " renewed AS (UPDATE " + table + " l SET until_ms = " + until("l.lease_ms") + " FROM mine m"
-                + " WHERE l.name = m.name AND m.until_ms > " + NOW + " RETURNING l.name, l.owner, l.token, l.lease_ms)"
-                + " SELECT a.name, a.owner, a.token, r.lease_ms FROM asked a"
-                + " LEFT JOIN renewed r USING (name, owner, token) LEFT JOIN mine m USING (name, owner, token)"
-                + " LEFT JOIN " + table + " l ON l.name = a.name AND l.owner = a.owner AND l.token = a.token AND "
-                + knownRow
-                + " WHERE l.name IS NULL OR m.name IS NOT NULL";
+                + " mine AS MATERIALIZED (SELECT name, owner, token, until_ms" + askedRows
+                + " FOR NO KEY UPDATE SKIP LOCKED),"
+                + " renewed AS (UPDATE " + table + " SET until_ms = " + until("lease_ms")
+                + " WHERE name = ANY (ARRAY(SELECT name FROM mine WHERE until_ms > " + NOW + "))"
+                + " RETURNING name, owner, token, lease_ms)"
+                + " SELECT name, owner, token, lease_ms FROM renewed"
+                + " UNION ALL SELECT name, owner, token, NULL FROM mine WHERE name NOT IN (SELECT name FROM renewed)"
+                + " UNION ALL SELECT name, owner, token, NULL FROM asked"
+                + " WHERE (name, owner, token) NOT IN (SELECT name, owner, token" + askedRows + ")";
         String release = releaseWith(NOT_DURABLE);
         durableRelease = releaseWith(DURABLE);
         // Lock the row before testing it. A plain UPDATE tests before it waits, and again only if the row changed.
