@@ -68,7 +68,7 @@ final class Main implements Callable<Integer> {
             paramLabel = "N",
             description =
                     "Seconds of work before a process is first timed; a third of it before each scenario. Default: ${DEFAULT-VALUE}.")
-    private double warmUp = 3;
+    private double warmUp = 6;
 
     @Option(
             names = "--idle",
