@@ -28,7 +28,10 @@ final class ReplicaSet implements AutoCloseable {
     ReplicaSet() throws IOException {
         List<Document> configured = new ArrayList<>();
         for (int i = 0; i < 3; i++) {
-            MongoServer member = new MongoServer("--replSet", "rs", "--oplogSize", "200");
+            // Streaming sends nearly every write by itself, for which three members need more than two cores under
+            // load.
+            MongoServer member = new MongoServer(
+                    "--replSet", "rs", "--oplogSize", "200", "--setParameter=oplogFetcherUsesExhaust=false");
             members.add(member);
             proxies.add(new TcpProxy(member.port()));
             addresses.add(new MemberAddress(
