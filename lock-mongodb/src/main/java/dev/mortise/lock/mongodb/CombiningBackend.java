@@ -214,6 +214,7 @@ final class CombiningBackend extends MongoBackend {
                 .withReadConcern(ReadConcern.MAJORITY)
                 .find(Filters.and(
                         Filters.in("_id", claims.stream().map(Claim::name).toList()), condition))
+                .hint(Documents.BY_NAME)
                 .batchSize(claims.size() + 1)
                 .forEach(lock -> locks.put(lock.getString("_id"), lock));
         return locks;

@@ -30,6 +30,9 @@ final class Documents {
     static final Document FREE = new Document(Map.of("owner", "", "token", 0L, "lease", 0L, "until", NOW));
     static final Document LIVE = op("$and", op("$ne", "$owner", ""), op("$gte", "$until", NOW));
 
+    /** The hint for a query of many names. The server could otherwise scan all live locks, by the index on {@code until}. */
+    static final Document BY_NAME = new Document("_id", 1);
+
     private Documents() {}
 
     static MongoCollection<Document> in(MongoDatabase database) {

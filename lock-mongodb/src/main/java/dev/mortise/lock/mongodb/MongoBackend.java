@@ -1,5 +1,6 @@
 package dev.mortise.lock.mongodb;
 
+import static dev.mortise.lock.mongodb.Documents.BY_NAME;
 import static dev.mortise.lock.mongodb.Documents.FREE;
 import static dev.mortise.lock.mongodb.Documents.LIVE;
 import static dev.mortise.lock.mongodb.Documents.NOW;
@@ -14,6 +15,7 @@ import static java.util.concurrent.TimeUnit.NANOSECONDS;
 import com.mongodb.client.MongoDatabase;
 import com.mongodb.client.model.Aggregates;
 import com.mongodb.client.model.Filters;
+import com.mongodb.client.model.UpdateOptions;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
@@ -161,6 +163,7 @@ class MongoBackend implements LockBackend {
                             deadline,
                             database -> Documents.in(database)
                                     .find(liveAmong(some))
+                                    .hint(BY_NAME)
                                     .batchSize(some.size() + 1)
                                     .map(lock -> List.of(lock.get("_id"), lock.get("owner"), lock.get("token")))
                                     .into(new HashSet<>()));
@@ -181,7 +184,7 @@ class MongoBackend implements LockBackend {
     private static boolean renewAll(MongoDatabase database, List<Grant> grants) {
         Document until = new Document("until", op("$max", "$until", op("$add", NOW, "$lease")));
         long matched = Documents.in(database)
-                .updateMany(liveAmong(grants), List.of(new Document("$set", until)))
+                .updateMany(liveAmong(grants), List.of(new Document("$set", until)), new UpdateOptions().hint(BY_NAME))
                 .getMatchedCount();
         return matched == grants.stream().map(MongoBackend::key).distinct().count();
     }

@@ -4,6 +4,7 @@ import static com.mongodb.client.model.Filters.and;
 import static com.mongodb.client.model.Filters.eq;
 import static com.mongodb.client.model.Filters.gt;
 import static com.mongodb.client.model.Filters.not;
+import static com.mongodb.client.model.Filters.regex;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
@@ -33,6 +34,7 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.IntStream;
 import org.bson.Document;
 import org.bson.conversions.Bson;
 import org.junit.jupiter.api.AutoClose;
@@ -96,6 +98,31 @@ class MongoBackendTest {
         assertThat(backend.holders("$$", 5).get("$$ROOT.a").owner()).isEqualTo("$owner");
         assertThat(backend.advance(claim, 0, 7)).isEmpty();
         assertThat(backend.advance(Claim.of(claim.name(), "$_id", LONG), 0, 8)).hasValue(7);
+    }
+
+    @Test
+    void aRenewalDoesNotScanOtherLocks() throws Exception {
+        List<Grant> own = new ArrayList<>();
+        for (int i = 0; i < 200; i++) {
+            own.add(grant("own-" + i + "-" + i));
+        }
+        Instant later = Instant.now().plus(Duration.ofHours(1));
+        documents.insertMany(IntStream.range(0, 2000)
+                .mapToObj(i -> new Document(Map.of("_id", "own-" + i, "owner", "other", "until", later)))
+                .toList());
+        try {
+            long before = keysScanned();
+            assertThat(backend.renew(own).live()).hasSize(200);
+            assertThat(keysScanned() - before).isLessThan(1000);
+        } finally {
+            documents.deleteMany(regex("_id", "^own-"));
+        }
+    }
+
+    private static long keysScanned() {
+        return SERVER.command(new Document("serverStatus", 1))
+                .getEmbedded(List.of("metrics", "queryExecutor", "scanned"), Number.class)
+                .longValue();
     }
 
     @Test
