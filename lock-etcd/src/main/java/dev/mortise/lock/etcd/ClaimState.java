@@ -21,6 +21,27 @@ final class ClaimState {
     /** The two etcd leases, for key and marker, that are never renewed and last until the hold's deadline. */
     record Timer(long end, long length) {}
 
+    private enum Phase {
+        /** An acquire is in progress, so the claim does not expire. */
+        ACQUIRING,
+        /** No acquire is in progress, and the claim lasts until {@link ClaimState#end}. */
+        SETTLED,
+        /** The claim has ended, but its acquire has not returned. */
+        CANCELLED,
+        /** The claim has ended, and its keys must be removed. */
+        OVER
+    }
+
+    private enum Tenure {
+        NEVER_GRANTED,
+        GRANTED,
+        /** The key vanished after the grant. */
+        REVOKED
+    }
+
+    private Phase phase = Phase.ACQUIRING;
+    private Tenure tenure = Tenure.NEVER_GRANTED;
+
     /** The deadline of a granted claim that has a limit. */
     private long deadline;
 
@@ -45,11 +66,7 @@ final class ClaimState {
     private long revisionBound;
 
     private int unansweredCreates;
-    private boolean acquiring = true;
-    private boolean granted;
-    private boolean over;
     private int releases;
-    private boolean revoked;
     private final Claim claim;
     private final StoredLayout keys;
     private final SharedLease lease;
@@ -160,13 +177,15 @@ final class ClaimState {
     synchronized Grant grant(long now) throws StoreFailure {
         requireNotOver();
         deadline = now + untilDeadline(now);
-        granted = true;
+        if (tenure == Tenure.NEVER_GRANTED) {
+            tenure = Tenure.GRANTED;
+        }
         return extend(since());
     }
 
     /** Returns null if the claim is already being removed. */
     synchronized @Nullable Grant renew(long since) {
-        return over || revoked ? null : extend(since);
+        return isOver() || tenure == Tenure.REVOKED ? null : extend(since);
     }
 
     /** Grants one lease length from {@code since}, but not beyond the timer's end. */
@@ -183,7 +202,7 @@ final class ClaimState {
 
     private long untilDeadline(long now) {
         return claim.limit()
-                .map(limit -> granted ? deadline - now : Nanos.of(limit))
+                .map(limit -> wasGranted() ? deadline - now : Nanos.of(limit))
                 .orElse(Nanos.FOREVER);
     }
 
@@ -194,14 +213,14 @@ final class ClaimState {
 
     /** A timer must also cover the lease that the holder already has. */
     synchronized long timerLength(long now) {
-        return Math.max(untilDeadline(now), granted ? end - now : 0);
+        return Math.max(untilDeadline(now), wasGranted() ? end - now : 0);
     }
 
     /**
      * Records the timer. Returns false if the claim has ended, already has a timer, or was renewed beyond {@code next}.
      */
     synchronized boolean beginTimer(Timer next) {
-        if (over || timer != null || (granted && !Nanos.reached(next.end(), end))) {
+        if (isOver() || timer != null || (wasGranted() && !Nanos.reached(next.end(), end))) {
             return false;
         }
         timer = next;
@@ -221,19 +240,19 @@ final class ClaimState {
 
     /** Starts a repeated acquire for the same owner. Returns false if the claim has ended. */
     synchronized boolean resumeAcquire(long now) {
-        if (expireIfDue(now) || revoked) {
+        if (expireIfDue(now) || tenure == Tenure.REVOKED) {
             return false;
         }
-        acquiring = true;
+        phase = Phase.ACQUIRING;
         return true;
     }
 
     /** Ends an acquire. A failed acquire may be retried, so its keys stay until {@code keepUntil}. */
     synchronized void endAcquire(long keepUntil) {
-        acquiring = false;
+        phase = isOver() ? Phase.OVER : Phase.SETTLED;
         if (heir) {
             end = Nanos.later(end, keepUntil);
-        } else if (!granted) {
+        } else if (!wasGranted()) {
             end = keepUntil;
         }
     }
@@ -247,41 +266,54 @@ final class ClaimState {
     }
 
     synchronized boolean wasGranted() {
-        return granted;
+        return tenure != Tenure.NEVER_GRANTED;
     }
 
     synchronized boolean isHeld(long now) {
-        return granted && !acquiring && !revoked && !expireIfDue(now);
+        return tenure == Tenure.GRANTED && phase == Phase.SETTLED && !expireIfDue(now);
     }
 
     /** Returns whether the claim must be removed. */
     synchronized boolean expireIfDue(long now) {
-        over |= !acquiring && Nanos.reached(now, end);
-        return over;
+        if (phase == Phase.SETTLED && Nanos.reached(now, end)) {
+            phase = Phase.OVER;
+        }
+        return isOver();
     }
 
     /** Ends the claim unless a holder may still rely on it. Returns whether it must be removed. */
     synchronized boolean endUnlessHeld(long now) {
-        over |= !granted && !heir;
+        if (!wasGranted() && !heir) {
+            markOver();
+        }
         return expireIfDue(now);
     }
 
     synchronized void markOver() {
-        over = true;
+        phase = switch (phase) {
+            case ACQUIRING, CANCELLED -> Phase.CANCELLED;
+            case SETTLED, OVER -> Phase.OVER;
+        };
+    }
+
+    private boolean isOver() {
+        return phase == Phase.CANCELLED || phase == Phase.OVER;
     }
 
     synchronized void beginRelease() {
-        over = true;
+        markOver();
         releases++;
     }
 
     /** Returns false if the claim has ended. Otherwise the caller must call {@link #endRelease}. */
     synchronized boolean beginDetach(long now) {
-        if (expireIfDue(now) || revoked) {
+        if (expireIfDue(now) || tenure == Tenure.REVOKED) {
             return false;
         }
         // Keys that expire by themselves may be a reservation, so no cleanup may remove them.
-        over = !markerExpires;
+        if (!markerExpires) {
+            markOver();
+        }
         releases++;
         return true;
     }
@@ -292,18 +324,20 @@ final class ClaimState {
 
     /** Whether the keeper may remove the claim. It must not overtake a release, which would then report a lost lock. */
     synchronized boolean isLeftToKeeper(long now) {
-        return expireIfDue(now) && !acquiring && releases == 0;
+        return expireIfDue(now) && phase == Phase.OVER && releases == 0;
     }
 
     /** Records that the key is gone. Returns whether the claim had been granted. */
     synchronized boolean markRevoked() {
-        revoked = granted;
-        return revoked;
+        if (wasGranted()) {
+            tenure = Tenure.REVOKED;
+        }
+        return wasGranted();
     }
 
     /** Whether the key is gone while its holder may still work, so that only the marker keeps others out. */
     synchronized boolean needsMarker(long now) {
-        return revoked && !expireIfDue(now);
+        return tenure == Tenure.REVOKED && !expireIfDue(now);
     }
 
     synchronized long revisionBound() {
@@ -317,7 +351,7 @@ final class ClaimState {
     }
 
     private void requireNotOver() throws StoreFailure {
-        if (over) {
+        if (isOver()) {
             throw StoreFailure.alreadyReleased();
         }
     }
