@@ -350,58 +350,77 @@ final class Waiters {
             if (waiter.state() == Waiter.State.CALLING) {
                 waiter.cancelAlarm();
             }
-            Throwable failure = error;
-            Grant grant = null;
-            if (failure == null) {
-                grant = attempt == null ? null : attempt.grant().orElse(null);
-                String wrong = attempt == null
-                        ? "the backend returned null"
-                        : grant == null ? null : context.checkGrant(grant, claim);
-                if (wrong != null) {
-                    failure = context.invalidResponse("acquire", claim.name(), wrong);
-                }
-            }
+            Throwable failure = error != null ? error : defectOf(attempt, claim);
             if (failure != null) {
-                if (EngineContext.mayHaveTakenEffect(failure)) {
-                    undos.add(claim, 0, true);
-                }
-                grant = null;
+                onFailure(waiter, claim, failure);
             } else {
                 respondedAt = context.now();
                 outages.responded(waiter.name());
-            }
-            long now = context.now();
-            if (grant != null) {
-                boolean wanted = waiter.state() != Waiter.State.DONE && !context.isClosed();
-                Hold hold = waiter.firstTurn(grant, now);
-                if (wanted && !hold.isExpired(now) && !holds.outdated(grant)) {
-                    if (hold.isNeverRenewed() && hold.needsRenewal()) {
-                        replaceWithRenewable(waiter, grant);
-                    } else {
-                        grant(waiter, hold);
-                    }
-                    return;
-                }
-                // The grant has expired, is no longer wanted, or is older than a grant that this client holds.
-                undos.add(claim, hold.token(), false);
-            }
-            if (waiter.state() == Waiter.State.DONE) {
-                return;
-            }
-            waiter.attemptFailed();
-            if (failure != null && waiter.isQueued() && outages.isRetryable(failure)) {
-                retry(waiter, failure);
-            } else if (failure != null) {
-                finish(waiter, Optional.empty(), failure);
-            } else if (!waiter.isQueued() || waiter.isOver(now)) {
-                finish(waiter, Optional.empty(), null);
-            } else if (Owners.has(claim.owner(), Owners.Flag.NEVER_RENEWED)) {
-                sendOrPark(waiter);
-            } else {
-                pause(waiter, grant == null ? attempt : null, now);
+                Objects.requireNonNull(attempt)
+                        .grant()
+                        .ifPresentOrElse(grant -> onGrant(waiter, claim, grant), () -> onRefusal(waiter, claim, attempt));
             }
         } finally {
             context.unlock();
+        }
+    }
+
+    /** Returns the error for a response that breaks the SPI's contract, or null. */
+    private @Nullable Throwable defectOf(@Nullable Attempt attempt, Claim claim) {
+        Grant grant = attempt == null ? null : attempt.grant().orElse(null);
+        String defect = null;
+        if (attempt == null) {
+            defect = "the backend returned null";
+        } else if (grant != null) {
+            defect = context.checkGrant(grant, claim);
+        }
+        return defect == null ? null : context.invalidResponse("acquire", claim.name(), defect);
+    }
+
+    private void onFailure(Waiter waiter, Claim claim, Throwable failure) {
+        if (EngineContext.mayHaveTakenEffect(failure)) {
+            undos.add(claim, 0, true);
+        }
+        if (waiter.state() == Waiter.State.DONE) {
+            return;
+        }
+        waiter.attemptFailed();
+        if (waiter.isQueued() && outages.isRetryable(failure)) {
+            retry(waiter, failure);
+        } else {
+            finish(waiter, Optional.empty(), failure);
+        }
+    }
+
+    private void onGrant(Waiter waiter, Claim claim, Grant grant) {
+        long now = context.now();
+        Hold hold = waiter.firstTurn(grant, now);
+        boolean wanted = waiter.state() != Waiter.State.DONE && !context.isClosed();
+        if (!wanted || hold.isExpired(now) || holds.outdated(grant)) {
+            undos.add(claim, hold.token(), false);
+            onRefusal(waiter, claim, null);
+        } else if (hold.isNeverRenewed() && hold.needsRenewal()) {
+            replaceWithRenewable(waiter, grant);
+        } else {
+            grant(waiter, hold);
+        }
+    }
+
+    /** {@code held} is the store's refusal, or null after a grant that was of no use. */
+    private void onRefusal(Waiter waiter, Claim claim, @Nullable Attempt held) {
+        if (waiter.state() == Waiter.State.DONE) {
+            return;
+        }
+        waiter.attemptFailed();
+        long now = context.now();
+        if (!waiter.isQueued() || waiter.isOver(now)) {
+            finish(waiter, Optional.empty(), null);
+        } else if (Owners.has(claim.owner(), Owners.Flag.NEVER_RENEWED)) {
+            sendOrPark(waiter);
+        } else if (holds.ownHold(waiter.name()) != null) {
+            park(waiter, waiter.end());
+        } else {
+            waiter.pauseUntil(waiter.nextRetry(held, now), () -> sendAcquire(waiter));
         }
     }
 
@@ -434,14 +453,6 @@ final class Waiters {
             if (outages.mustGiveUp(waiter)) {
                 finish(waiter, Optional.empty(), failure);
             }
-        }
-    }
-
-    private void pause(Waiter head, @Nullable Attempt held, long now) {
-        if (holds.ownHold(head.name()) != null) {
-            park(head, head.end());
-        } else {
-            head.pauseUntil(head.nextRetry(held, now), () -> sendAcquire(head));
         }
     }
 
