@@ -6,11 +6,14 @@ import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** One call of acquire. Guarded by the engine's mutex. */
@@ -25,6 +28,8 @@ final class Waiter {
         /** The waiter has a result, or was abandoned. */
         DONE
     }
+
+    private static final Logger LOG = System.getLogger("dev.mortise.lock");
 
     /** The longest delay between the attempts of a short wait, as a multiple of the store's suggested delay. */
     private static final int LONGEST_PAUSE = 16;
@@ -146,10 +151,6 @@ final class Waiter {
         return end;
     }
 
-    Caller caller() {
-        return caller;
-    }
-
     State state() {
         return state;
     }
@@ -219,8 +220,21 @@ final class Waiter {
         }
     }
 
-    void warnAfterOneLease(Runnable action) {
-        warning = context.alarms().at(start + Nanos.of(options.lease()), action);
+    /** Warns after one lease if this client's hold of the name is that of the waiting thread. */
+    void watchForSelfDeadlock(Supplier<@Nullable Hold> ownHold) {
+        warning = context.alarms().at(start + Nanos.of(options.lease()), () -> {
+            Hold hold = ownHold.get();
+            if (hold != null && hold.caller().threadId() == caller.threadId() && state != State.DONE) {
+                Throwable both = new Throwable("acquire is waiting here", caller.stack());
+                both.addSuppressed(hold.caller().stack());
+                LOG.log(
+                        Level.WARNING,
+                        "a thread waits for the lock '" + Claim.printable(name)
+                                + "' that it acquired itself and still holds:"
+                                + " leases are not re-entrant, so it waits for itself",
+                        both);
+            }
+        });
     }
 
     /** Pauses until {@code until} or the end of the patience, whichever is first. */

@@ -8,8 +8,6 @@ import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
-import java.lang.System.Logger;
-import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -31,8 +29,6 @@ import org.jspecify.annotations.Nullable;
  * patience bypasses it. {@link Throttle} bounds the requests of all names together. Guarded by the engine's mutex.
  */
 final class Waiters {
-    private static final Logger LOG = System.getLogger("dev.mortise.lock");
-
     private final Map<String, LinkedHashSet<Waiter>> queues = new HashMap<>();
     private final Set<Waiter> unqueued = new HashSet<>();
 
@@ -122,7 +118,7 @@ final class Waiters {
             LinkedHashSet<Waiter> queue = queues.computeIfAbsent(name, n -> new LinkedHashSet<>());
             queue.add(waiter);
             if (patience > Nanos.of(options.lease()) && waiter.runsOwnCalls()) {
-                waiter.warnAfterOneLease(() -> warnOfSelfDeadlock(waiter));
+                waiter.watchForSelfDeadlock(() -> holds.ownHold(name));
             }
             if (queue.size() == 1) {
                 sendOrPark(waiter);
@@ -266,8 +262,7 @@ final class Waiters {
     /** Returns the head of the queue if it is pausing and can take over from a release; otherwise null. */
     @Nullable
     Waiter next(String name) {
-        LinkedHashSet<Waiter> queue = queues.get(name);
-        Waiter head = queue == null ? null : queue.iterator().next();
+        Waiter head = head(name);
         return head != null
                         && head.state() == Waiter.State.PAUSING
                         && !context.isClosed()
@@ -458,14 +453,16 @@ final class Waiters {
 
     /** Makes the head of the queue retry now, because this client's own hold of the name has ended. */
     void wake(String name) {
-        LinkedHashSet<Waiter> queue = queues.get(name);
-        if (queue != null) {
-            Waiter head = queue.iterator().next();
-            if (head.state() == Waiter.State.PAUSING) {
-                head.resetBackOff();
-                sendOrPark(head);
-            }
+        Waiter head = head(name);
+        if (head != null && head.state() == Waiter.State.PAUSING) {
+            head.resetBackOff();
+            sendOrPark(head);
         }
+    }
+
+    private @Nullable Waiter head(String name) {
+        Set<Waiter> queue = queues.get(name);
+        return queue == null ? null : queue.iterator().next();
     }
 
     private void finish(Waiter waiter, Optional<Lease> lease, @Nullable Throwable failure) {
@@ -474,24 +471,29 @@ final class Waiters {
         }
         waiter.finish(failure);
         if (!unqueued.remove(waiter) && waiter.isQueued()) {
-            LinkedHashSet<Waiter> queue = queues.get(waiter.name());
-            if (queue != null) {
-                boolean wasHead = queue.iterator().next() == waiter;
-                queue.remove(waiter);
-                if (queue.isEmpty()) {
-                    queues.remove(waiter.name());
-                    outages.forget(waiter.name());
-                } else if (wasHead && !context.isClosed()) {
-                    Waiter head = queue.iterator().next();
-                    head.cancelAlarm();
-                    sendOrPark(head);
-                }
-            }
+            leaveQueue(waiter);
         }
         if (failure != null) {
             waiter.done().completeExceptionally(failure);
         } else {
             waiter.done().complete(lease);
+        }
+    }
+
+    private void leaveQueue(Waiter waiter) {
+        Set<Waiter> queue = queues.get(waiter.name());
+        if (queue == null) {
+            return;
+        }
+        boolean wasHead = queue.iterator().next() == waiter;
+        queue.remove(waiter);
+        if (queue.isEmpty()) {
+            queues.remove(waiter.name());
+            outages.forget(waiter.name());
+        } else if (wasHead && !context.isClosed()) {
+            Waiter head = queue.iterator().next();
+            head.cancelAlarm();
+            sendOrPark(head);
         }
     }
 
@@ -521,23 +523,6 @@ final class Waiters {
             }
         } finally {
             context.unlock();
-        }
-    }
-
-    private void warnOfSelfDeadlock(Waiter waiter) {
-        Hold hold = holds.ownHold(waiter.name());
-        if (hold != null
-                && hold.caller().threadId() == waiter.caller().threadId()
-                && waiter.state() != Waiter.State.DONE) {
-            Throwable both =
-                    new Throwable("acquire is waiting here", waiter.caller().stack());
-            both.addSuppressed(hold.caller().stack());
-            LOG.log(
-                    Level.WARNING,
-                    "a thread waits for the lock '" + Claim.printable(waiter.name())
-                            + "' that it acquired itself and still holds:"
-                            + " leases are not re-entrant, so it waits for itself",
-                    both);
         }
     }
 
