@@ -102,7 +102,7 @@ public final class DerivedLease implements LeaseControl {
     }
 
     @Override
-    public void onLoss(Lease lease, Consumer<? super Loss> callback) {
+    public void onLoss(Object handle, Consumer<? super Loss> callback) {
         AtomicBoolean reported = new AtomicBoolean();
         Consumer<Loss> subscriber = unused -> loss().ifPresent(loss -> {
             if (reported.compareAndSet(false, true)) {
@@ -117,9 +117,9 @@ public final class DerivedLease implements LeaseControl {
     }
 
     @Override
-    public CompletableFuture<Loss> lost(Lease lease) {
+    public CompletableFuture<Loss> lost(Object handle) {
         CompletableFuture<Loss> lost = new CompletableFuture<>();
-        onLoss(lease, lost::complete);
+        onLoss(handle, lost::complete);
         return lost;
     }
 

@@ -401,8 +401,8 @@ public final class Engine {
         }
 
         @Override
-        public void onLoss(Lease lease, Consumer<? super Loss> callback) {
-            holds.onLoss(hold, lease, callback);
+        public void onLoss(Object handle, Consumer<? super Loss> callback) {
+            holds.onLoss(hold, handle, callback);
         }
 
         @Override
@@ -411,8 +411,8 @@ public final class Engine {
         }
 
         @Override
-        public CompletableFuture<Loss> lost(Lease lease) {
-            return holds.lost(hold, lease);
+        public CompletableFuture<Loss> lost(Object handle) {
+            return holds.lost(hold, handle);
         }
 
         @Override

@@ -317,11 +317,11 @@ final class HoldTable {
         }
     }
 
-    void onLoss(Hold hold, Lease lease, Consumer<? super Loss> callback) {
+    void onLoss(Hold hold, Object handle, Consumer<? super Loss> callback) {
         context.lock();
         try {
             if (isHeld(hold) || loss(hold).isPresent()) {
-                hold.lossSignal().subscribe(lease, callback, context.workers().waiting());
+                hold.lossSignal().subscribe(handle, callback, context.workers().waiting());
             }
         } finally {
             context.unlock();
@@ -337,10 +337,10 @@ final class HoldTable {
         }
     }
 
-    CompletableFuture<Loss> lost(Hold hold, Lease lease) {
+    CompletableFuture<Loss> lost(Hold hold, Object handle) {
         context.lock();
         try {
-            return isHeld(hold) || loss(hold).isPresent() ? hold.lossSignal().future(lease) : new CompletableFuture<>();
+            return isHeld(hold) || loss(hold).isPresent() ? hold.lossSignal().future(handle) : new CompletableFuture<>();
         } finally {
             context.unlock();
         }

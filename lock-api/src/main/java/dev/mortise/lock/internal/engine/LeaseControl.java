@@ -1,6 +1,5 @@
 package dev.mortise.lock.internal.engine;
 
-import dev.mortise.lock.Lease;
 import dev.mortise.lock.Loss;
 import java.time.Duration;
 import java.util.Optional;
@@ -23,11 +22,13 @@ public interface LeaseControl {
 
     Optional<Loss> loss();
 
-    void onLoss(Lease lease, Consumer<? super Loss> callback);
+    /** Keeps {@code handle} reachable while the callback waits, so that the lease does not count as leaked. */
+    void onLoss(Object handle, Consumer<? super Loss> callback);
 
     default void unsubscribe(Consumer<? super Loss> callback) {}
 
-    CompletableFuture<Loss> lost(Lease lease);
+    /** Keeps {@code handle} reachable, as {@link #onLoss} does. */
+    CompletableFuture<Loss> lost(Object handle);
 
     boolean release();
 

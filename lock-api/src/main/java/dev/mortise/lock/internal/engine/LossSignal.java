@@ -1,6 +1,5 @@
 package dev.mortise.lock.internal.engine;
 
-import dev.mortise.lock.Lease;
 import dev.mortise.lock.Loss;
 import dev.mortise.lock.spi.Claim;
 import java.lang.System.Logger;
@@ -24,18 +23,18 @@ final class LossSignal {
 
     /** A lease with a subscriber is in use, and must not be collected and reported as leaked. */
     @SuppressWarnings("UnusedVariable") // Only the reference matters.
-    private @Nullable Lease retained;
+    private @Nullable Object retained;
 
     Optional<Loss> loss() {
         return Optional.ofNullable(loss);
     }
 
-    void subscribe(Lease lease, Consumer<? super Loss> callback, Executor on) {
+    void subscribe(Object handle, Consumer<? super Loss> callback, Executor on) {
         if (loss != null) {
             deliver(callback, loss, on);
         } else {
             callbacks.add(callback);
-            retained = lease;
+            retained = handle;
         }
     }
 
@@ -46,11 +45,11 @@ final class LossSignal {
         }
     }
 
-    CompletableFuture<Loss> future(Lease lease) {
+    CompletableFuture<Loss> future(Object handle) {
         if (loss != null) {
             return CompletableFuture.completedFuture(loss);
         }
-        retained = lease;
+        retained = handle;
         if (future == null) {
             future = new CompletableFuture<>();
         }

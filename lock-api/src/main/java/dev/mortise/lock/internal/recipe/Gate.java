@@ -2,8 +2,6 @@ package dev.mortise.lock.internal.recipe;
 
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.Permits;
-import dev.mortise.lock.SharedLock;
 import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.engine.Engine;
@@ -16,7 +14,7 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Serves the callers of {@link Permits} or a {@link SharedLock} that must wait, one at a time, so that none starves.
+ * Serves the callers of permits or of a shared lock that must wait, one at a time, so that none starves.
  *
  * <p>The gate is an ordinary lock. On a store whose waiters poll, the client that has just released it would always get
  * it back. So only the head of a client's queue competes: it takes the lock {@code #next}, then the gate, and then

@@ -1,7 +1,6 @@
 package dev.mortise.lock.internal.recipe;
 
 import dev.mortise.lock.Lease;
-import dev.mortise.lock.SharedLock;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.engine.Engine;
 import java.lang.ref.WeakReference;
@@ -13,7 +12,7 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The permit that the readers of one {@link SharedLock} in one client share. Thread-safe.
+ * The permit that the readers of one shared lock in one client share. Thread-safe.
  *
  * <p>A permit is <em>open</em> once a reader has held it and the gate together. Every later writer must then wait for
  * it, so further readers may join it without the gate, and share that reader's token. It closes when a caller stays in

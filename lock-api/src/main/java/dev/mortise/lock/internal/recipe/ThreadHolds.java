@@ -1,12 +1,11 @@
 package dev.mortise.lock.internal.recipe;
 
 import dev.mortise.lock.Lease;
-import dev.mortise.lock.ThreadLock;
 import java.util.HashMap;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
-/** The leases that each thread holds through the {@link ThreadLock} views of one client. */
+/** The leases that each thread holds through the reentrant views of one client. */
 public final class ThreadHolds {
     /** A lock's name, and whether it is reentrant, read or write. */
     public record Key(String kind, String name) {
