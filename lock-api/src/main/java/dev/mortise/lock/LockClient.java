@@ -287,16 +287,6 @@ public final class LockClient implements AutoCloseable {
         return "locks in " + engine.store();
     }
 
-    /** Describes the sizes of the engine's collections, for leak tests. */
-    String contents() {
-        return engine.contents();
-    }
-
-    /** Returns the number of this client's waiters for the name, for tests. */
-    int waiting(String name) {
-        return engine.waiting(name);
-    }
-
     /** Configures a client before it connects. Not thread-safe. */
     public static final class Builder {
         private final @Nullable StoreAddress address;

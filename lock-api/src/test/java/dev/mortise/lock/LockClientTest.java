@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.internal.engine.EngineContents;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Consistency;
@@ -148,7 +149,7 @@ class LockClientTest {
                     });
                     threads.add(thread);
                     thread.start();
-                    while (locks.waiting("n") <= i) {
+                    while (EngineContents.waiting(locks, "n") <= i) {
                         // Each thread joins the queue before the next starts, so the order is known.
                         Thread.onSpinWait();
                     }
@@ -202,7 +203,7 @@ class LockClientTest {
                 assertThat(lease.isHeld()).isTrue();
             }
         }
-        assertThat(locks.contents()).isEqualTo("holds 0, lines 0, others 0, undos 0, heirs 0, alarms 0");
+        assertThat(EngineContents.of(locks)).isEqualTo("holds 0, lines 0, others 0, undos 0, heirs 0, alarms 0");
         assertThat(threads() - before).as("threads").isLessThanOrEqualTo(6);
         locks.close();
         await().until(() -> threads() <= before);
@@ -234,7 +235,7 @@ class LockClientTest {
                         }
                     });
                     thread.start();
-                    await().until(() -> locks.waiting("n") == 1);
+                    await().until(() -> EngineContents.waiting(locks, "n") == 1);
                     thread.interrupt();
                     thread.join();
                     assertThat(outcome.get()).isInstanceOf(InterruptedException.class);
@@ -345,7 +346,7 @@ class LockClientTest {
                     thread.start();
                 }
                 CompletableFuture<Optional<Lease>> async = locks.lock("n").tryAcquireAsync(LONG);
-                await().until(() -> locks.waiting("n") == 6);
+                await().until(() -> EngineContents.waiting(locks, "n") == 6);
                 locks.close();
                 for (Thread thread : threads) {
                     thread.join();

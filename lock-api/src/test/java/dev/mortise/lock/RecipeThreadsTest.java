@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.internal.engine.EngineContents;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
@@ -111,7 +112,7 @@ class RecipeThreadsTest {
             lock.unlock();
             return Thread.interrupted();
         });
-        await().until(() -> client.waiting("a") == 1);
+        await().until(() -> EngineContents.waiting(client, "a") == 1);
         inTheWay.close();
         assertThat(waiter.get(60, TimeUnit.SECONDS)).isTrue();
 

@@ -2,6 +2,7 @@ package dev.mortise.lock;
 
 import dev.mortise.lock.internal.engine.ApiAccess;
 import java.util.Optional;
+import org.assertj.core.util.introspection.FieldSupport;
 
 /** This package's hidden members, for the tests of the internal packages. */
 public final class TestAccess {
@@ -13,11 +14,9 @@ public final class TestAccess {
         return lease.control().loss();
     }
 
-    public static String contents(LockClient client) {
-        return client.contents();
-    }
-
-    public static int waiting(LockClient client, String name) {
-        return client.waiting(name);
+    /** Reads a private field, or a path of them such as {@code engine.waiters}. */
+    @SuppressWarnings({"unchecked", "TypeParameterUnusedInFormals"})
+    public static <T> T field(Object owner, String path) {
+        return (T) FieldSupport.extraction().fieldValue(path, Object.class, owner);
     }
 }

@@ -133,8 +133,4 @@ final class Adoption {
     void close() {
         heirs.clear();
     }
-
-    int size() {
-        return heirs.size();
-    }
 }

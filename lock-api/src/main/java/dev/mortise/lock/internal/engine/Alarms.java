@@ -62,10 +62,6 @@ final class Alarms {
         alarms.clear();
     }
 
-    int size() {
-        return alarms.size();
-    }
-
     /** Runs the alarms that are due, when the timer that was set for {@code target} fires. */
     void ringDue(long target) {
         if (!armed || target != armedFor) {

@@ -322,26 +322,6 @@ public final class Engine {
         });
     }
 
-    public int waiting(String name) {
-        context.lock();
-        try {
-            return waiters.size(name);
-        } finally {
-            context.unlock();
-        }
-    }
-
-    /** Describes the sizes of the engine's collections, for leak tests. */
-    public String contents() {
-        context.lock();
-        try {
-            return "holds " + holds.size() + ", " + waiters + ", undos " + undos.size() + ", heirs " + adoption.size()
-                    + ", alarms " + context.alarms().size();
-        } finally {
-            context.unlock();
-        }
-    }
-
     private Stream<Hold> holdsOf(Lease lease) {
         return context.api().control(lease) instanceof DerivedLease derived
                 ? derived.parts().stream().flatMap(this::holdsOf)

@@ -14,8 +14,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The engine's access to a backend. Each method returns at once, so it may be called under the engine's mutex. The
- * response or the exception is delivered later, on the given executor. Tests substitute a scripted store whose
- * responses come late or never.
+ * response or the exception is delivered later, on the given executor.
  */
 public interface Gateway {
     Call acquire(Claim claim, Duration patience, Executor on, Callback<Attempt> done);
@@ -25,21 +24,14 @@ public interface Gateway {
     void release(Claim claim, Executor on, Callback<Boolean> done);
 
     /** Releases {@code claim}, and also acquires {@code next} if the store can do both in one request. */
-    default void release(Claim claim, Claim next, Executor on, HandOffCallback done) {
-        release(claim, on, (live, error) -> done.accept(live, null, error));
-    }
+    void release(Claim claim, Claim next, Executor on, HandOffCallback done);
 
     void adopt(Grant held, Claim heir, Executor on, Callback<Grant> done);
 
-    /** The default is for scripted stores, which keep nothing per claim in the client. */
-    default void detached(Grant grant, Executor on, Callback<Boolean> done) {
-        on.execute(() -> done.accept(true, null));
-    }
+    void detached(Grant grant, Executor on, Callback<Boolean> done);
 
-    /** A read that shows whether the store responds. The default is for scripted stores, which have no reads. */
-    default void ping(String name, Executor on, Callback<Boolean> done) {
-        on.execute(() -> done.accept(true, null));
-    }
+    /** A read that shows whether the store responds. */
+    void ping(String name, Executor on, Callback<Boolean> done);
 
     /** Receives a response or an exception. Both are null only when {@code adopt} finds no live claim. */
     interface Callback<T> {

@@ -377,8 +377,4 @@ final class HoldTable {
         log.flush();
         return all;
     }
-
-    int size() {
-        return holds.size();
-    }
 }

@@ -228,8 +228,4 @@ final class Undos {
             }
         });
     }
-
-    int size() {
-        return undos.size();
-    }
 }

@@ -537,15 +537,4 @@ final class Waiters {
         }
         return all;
     }
-
-    int size(String name) {
-        LinkedHashSet<Waiter> queue = queues.get(name);
-        return queue == null ? 0 : queue.size();
-    }
-
-    /** Describes the sizes of the collections, for leak tests. */
-    @Override
-    public String toString() {
-        return "lines " + queues.size() + ", others " + unqueued.size();
-    }
 }

@@ -411,7 +411,7 @@ class EngineTest {
         advance(LEASE.toMillis() - 300);
         assertThat(store.holder("n")).as("before it would have ended by itself").isEmpty();
         advance(1_000);
-        assertThat(a.engine.contents()).isEqualTo(EMPTY);
+        assertThat(EngineContents.of(a.engine)).isEqualTo(EMPTY);
     }
 
     @Test
@@ -425,7 +425,7 @@ class EngineTest {
             advance(late);
             assertThat(store.holder("n")).isEmpty();
             world.advance(lease);
-            assertThat(a.engine.contents()).isEqualTo(EMPTY);
+            assertThat(EngineContents.of(a.engine)).isEqualTo(EMPTY);
         }
     }
 
@@ -450,7 +450,7 @@ class EngineTest {
         }
         world.advance(Duration.ofSeconds(20));
         assertThat(lease.isHeld()).isFalse();
-        assertThat(a.engine.contents()).isEqualTo(EMPTY);
+        assertThat(EngineContents.of(a.engine)).isEqualTo(EMPTY);
         assertThat(logged).anyMatch(record -> record.getMessage().contains("did not acknowledge the release"));
     }
 
@@ -511,7 +511,7 @@ class EngineTest {
         held.close();
         world.advance(Duration.ofSeconds(20));
         assertThat(served).hasSize(1000).isSorted();
-        assertThat(a.engine.contents()).isEqualTo(EMPTY);
+        assertThat(EngineContents.of(a.engine)).isEqualTo(EMPTY);
     }
 
     /** While this client holds the lock, its waiters send no requests to a store without a queue. */
@@ -689,7 +689,7 @@ class EngineTest {
         releaseAsync(second.join().orElseThrow());
         advance(5);
         assertThat(store.holder("n")).isEmpty();
-        assertThat(a.engine.contents()).isEqualTo(EMPTY);
+        assertThat(EngineContents.of(a.engine)).isEqualTo(EMPTY);
     }
 
     /** If the store cannot combine the two, the next waiter sends its own acquire. */
@@ -735,7 +735,7 @@ class EngineTest {
             unused = client.engine.release(holdOf(last.join().orElseThrow()), soon);
             time.advance(LEASE.multipliedBy(4));
             assertThat(backend.holder("n")).as(fate.name()).isEmpty();
-            assertThat(client.engine.contents()).as(fate.name()).isEqualTo(EMPTY);
+            assertThat(EngineContents.of(client.engine)).as(fate.name()).isEqualTo(EMPTY);
             assertThat(client.faults).as(fate.name()).isEmpty();
         }
     }
@@ -755,7 +755,7 @@ class EngineTest {
         releaseAsync(next.join().orElseThrow());
         advance(10);
         assertThat(store.holder("n")).isEmpty();
-        assertThat(a.engine.contents()).isEqualTo(EMPTY);
+        assertThat(EngineContents.of(a.engine)).isEqualTo(EMPTY);
     }
 
     /** If the combined call finds another holder, the waiter keeps waiting. */
@@ -909,7 +909,7 @@ class EngineTest {
         assertThat(heir.token()).isEqualTo(2 * Hold.TURNS);
         advance(10_000);
         assertThat(heir.isHeld()).isTrue();
-        assertThat(b.engine.contents()).startsWith("holds 1, lines 0, others 0, undos 0, heirs 0");
+        assertThat(EngineContents.of(b.engine)).startsWith("holds 1, lines 0, others 0, undos 0, heirs 0");
     }
 
     /** If the store does not confirm the renewal before a detach, the lease continues. */
@@ -998,8 +998,8 @@ class EngineTest {
             vain.join().ifPresent(Lease::close);
         }
         advance(10_000);
-        assertThat(a.engine.contents()).isEqualTo(EMPTY);
-        assertThat(b.engine.contents()).isEqualTo(EMPTY);
+        assertThat(EngineContents.of(a.engine)).isEqualTo(EMPTY);
+        assertThat(EngineContents.of(b.engine)).isEqualTo(EMPTY);
     }
 
     // Events

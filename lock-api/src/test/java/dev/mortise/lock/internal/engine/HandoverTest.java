@@ -14,7 +14,6 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.LockStores;
 import dev.mortise.lock.Stakes;
 import dev.mortise.lock.StakesNotMetException;
-import dev.mortise.lock.TestAccess;
 import dev.mortise.lock.VirtualTime;
 import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Attempt;
@@ -188,7 +187,7 @@ class HandoverTest {
         assertThatThrownBy(() -> flaky.lock("cart").adopt(ticket)).isInstanceOf(LockStoreException.class);
         time.advance(Duration.ofSeconds(20));
         assertThat(flaky.lock("cart").adopt(ticket).orElseThrow().release()).isTrue();
-        assertThat(TestAccess.contents(flaky)).isEqualTo("holds 0, lines 0, others 0, undos 0, heirs 0, alarms 0");
+        assertThat(EngineContents.of(flaky)).isEqualTo("holds 0, lines 0, others 0, undos 0, heirs 0, alarms 0");
     }
 
     @Test

@@ -12,7 +12,6 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
-import dev.mortise.lock.TestAccess;
 import dev.mortise.lock.VirtualTime;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
@@ -60,7 +59,7 @@ class OutageTest {
             assertThat(wait.getNow(Optional.empty()).orElseThrow().release()).isTrue();
         }
         time.advance(ofSeconds(120));
-        assertThat(TestAccess.contents(client)).isEqualTo("holds 0, lines 0, others 0, undos 0, heirs 0, alarms 0");
+        assertThat(EngineContents.of(client)).isEqualTo("holds 0, lines 0, others 0, undos 0, heirs 0, alarms 0");
     }
 
     @Test
@@ -167,7 +166,7 @@ class OutageTest {
             await().until(() -> store.patiences.size() > 2);
             thread.interrupt();
             assertThatThrownBy(wait::get).hasCauseInstanceOf(InterruptedException.class);
-            assertThat(TestAccess.waiting(real, "a")).isZero();
+            assertThat(EngineContents.waiting(real, "a")).isZero();
         }
     }
 }

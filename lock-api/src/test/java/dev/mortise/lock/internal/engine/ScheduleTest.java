@@ -384,7 +384,7 @@ class ScheduleTest extends VirtualTimeProperty {
                 assertThat(store.acquire(probe, Duration.ZERO).grant()).isPresent();
             }
             for (SimulatedClient client : clients) {
-                assertThat(client.engine.contents())
+                assertThat(EngineContents.of(client.engine))
                         .isEqualTo("holds 0, lines 0, others 0, undos 0, heirs 0, alarms 0");
             }
         }

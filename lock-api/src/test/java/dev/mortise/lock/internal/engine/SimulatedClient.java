@@ -164,7 +164,7 @@ final class SimulatedClient {
     }
 
     /** Delivers calls to the store in virtual time, and records any call that breaks the SPI's contract. */
-    private final class Network implements Gateway {
+    private final class Network implements ScriptedGateway {
         /** Discards a response that is lost. */
         private static void ignore(Object unused) {}
 
@@ -341,7 +341,7 @@ final class SimulatedClient {
         @Override
         public void release(Claim claim, Claim next, Executor on, HandOffCallback done) {
             if (number % 2 == 1) {
-                Gateway.super.release(claim, next, on, done);
+                ScriptedGateway.super.release(claim, next, on, done);
                 return;
             }
             long sent = world.nanoTime();

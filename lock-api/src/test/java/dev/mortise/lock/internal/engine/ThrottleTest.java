@@ -52,7 +52,7 @@ class ThrottleTest {
     }
 
     /** Responds to an acquire after one round trip, and to other calls at once. */
-    private final class Store implements Gateway {
+    private final class Store implements ScriptedGateway {
         final Gateway direct = Gateway.to(memory);
         final List<String> requests = new ArrayList<>();
         int inFlight;
@@ -227,7 +227,7 @@ class ThrottleTest {
         assertThat(heads).noneMatch(Future::isDone);
         time.advance(CALL_TIMEOUT);
         assertThat(heads).allMatch(wait -> wait.isDone() && wait.join().isEmpty());
-        assertThat(engine.contents()).isEqualTo("holds 0, lines 0, others 0, undos 0, heirs 0, alarms 0");
+        assertThat(EngineContents.of(engine)).isEqualTo("holds 0, lines 0, others 0, undos 0, heirs 0, alarms 0");
     }
 
     @Test

@@ -113,7 +113,7 @@ class TurnsTest {
 
     private void nothingIsLeft(SimulatedClient client) {
         assertThat(store.holder("n")).isEmpty();
-        assertThat(client.engine.contents()).isEqualTo(EMPTY);
+        assertThat(EngineContents.of(client.engine)).isEqualTo(EMPTY);
     }
 
     // Turns

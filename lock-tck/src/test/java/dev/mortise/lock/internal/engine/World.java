@@ -64,7 +64,7 @@ public final class World {
     }
 
     /** Records the requests and responses of each owner, independently of the client's own state. */
-    private final class RequestLog implements Gateway {
+    private final class RequestLog implements ScriptedGateway {
         private final Gateway network;
         final Map<String, Long> asked = new HashMap<>();
         final Map<String, Long> confirmed = new HashMap<>();

@@ -52,7 +52,7 @@ public enum WrongClient {
         return wrong == null ? network : new FaultyGateway(wrong, network, now, handedOut);
     }
 
-    private static final class FaultyGateway implements Gateway {
+    private static final class FaultyGateway implements ScriptedGateway {
         private final WrongClient wrong;
         private final Gateway network;
         private final LongSupplier now;

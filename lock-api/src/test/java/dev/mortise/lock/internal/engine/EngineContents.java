@@ -1,0 +1,48 @@
+package dev.mortise.lock.internal.engine;
+
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.TestAccess;
+import java.util.Collection;
+import java.util.Map;
+import java.util.function.Supplier;
+
+/** Reads an engine's private collections under its mutex, to find leaks and to await a waiter. */
+public final class EngineContents {
+    private EngineContents() {}
+
+    public static String of(LockClient client) {
+        return of(TestAccess.<Engine>field(client, "engine"));
+    }
+
+    static String of(Engine engine) {
+        return locked(
+                engine,
+                () -> "holds " + size(engine, "holds.holds") + ", lines " + size(engine, "waiters.queues") + ", others "
+                        + size(engine, "waiters.unqueued") + ", undos " + size(engine, "undos.undos") + ", heirs "
+                        + size(engine, "adoption.heirs") + ", alarms " + size(engine, "context.alarms.alarms"));
+    }
+
+    public static int waiting(LockClient client, String name) {
+        return waiting(TestAccess.<Engine>field(client, "engine"), name);
+    }
+
+    static int waiting(Engine engine, String name) {
+        Map<String, Collection<?>> queues = TestAccess.field(engine, "waiters.queues");
+        return locked(engine, () -> queues.containsKey(name) ? queues.get(name).size() : 0);
+    }
+
+    private static int size(Engine engine, String path) {
+        Object found = TestAccess.field(engine, path);
+        return found instanceof Map<?, ?> map ? map.size() : ((Collection<?>) found).size();
+    }
+
+    private static <T> T locked(Engine engine, Supplier<T> read) {
+        EngineContext context = TestAccess.field(engine, "context");
+        context.lock();
+        try {
+            return read.get();
+        } finally {
+            context.unlock();
+        }
+    }
+}

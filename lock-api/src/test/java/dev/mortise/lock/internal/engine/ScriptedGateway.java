@@ -1,0 +1,23 @@
+package dev.mortise.lock.internal.engine;
+
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import java.util.concurrent.Executor;
+
+/** A store whose responses a test controls. It has no reads, and keeps nothing per claim in the client. */
+interface ScriptedGateway extends Gateway {
+    @Override
+    default void release(Claim claim, Claim next, Executor on, HandOffCallback done) {
+        release(claim, on, (live, error) -> done.accept(live, null, error));
+    }
+
+    @Override
+    default void detached(Grant grant, Executor on, Callback<Boolean> done) {
+        on.execute(() -> done.accept(true, null));
+    }
+
+    @Override
+    default void ping(String name, Executor on, Callback<Boolean> done) {
+        on.execute(() -> done.accept(true, null));
+    }
+}
