@@ -189,9 +189,4 @@ final class EtcdBackend implements LockBackend {
             requests.transport().close();
         }
     }
-
-    /** Returns the number of claims that this backend tracks. For tests. */
-    int claimCount() {
-        return claims.all().size();
-    }
 }

@@ -10,6 +10,7 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.TestAccess;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Consistency;
@@ -151,7 +152,7 @@ class EtcdBackendTest {
             assertThat(store.server.calls("Txn") - transactions).isEqualTo(40);
             assertThat(store.server.calls("LeaseGrant") + store.server.calls("LeaseRevoke"))
                     .isEqualTo(leases);
-            assertThat(backend.claimCount()).isZero();
+            assertThat(claimCount(backend)).isZero();
         }
     }
 
@@ -167,7 +168,7 @@ class EtcdBackendTest {
             assertThat(attempt.rest()).contains(LEASE);
             assertThat(store.server.calls("Txn") - before).isEqualTo(1);
             assertThat(queued("refused")).isEqualTo(1);
-            assertThat(other.claimCount()).isZero();
+            assertThat(claimCount(other)).isZero();
         }
     }
 
@@ -341,7 +342,7 @@ class EtcdBackendTest {
             assertThat(wait.get().token()).isGreaterThan(held.token());
             assertThat(queued("heir")).isEqualTo(1);
             assertThat(elsewhere.release(other)).isTrue();
-            assertThat(backend.claimCount()).isZero();
+            assertThat(claimCount(backend)).isZero();
         }
     }
 
@@ -366,7 +367,7 @@ class EtcdBackendTest {
             assertThat(backend.release(second.claim(), next, passed::set)).isFalse();
             assertThat(passed.get()).isNull();
             assertThat(queued("late-heir")).isZero();
-            assertThat(backend.claimCount()).isZero();
+            assertThat(claimCount(backend)).isZero();
         }
     }
 
@@ -621,7 +622,7 @@ class EtcdBackendTest {
             interrupted.interrupt();
             interrupted.join();
             await().atMost(LONG).until(() -> queued("middle") == 2);
-            assertThat(middle.claimCount()).isZero();
+            assertThat(claimCount(middle)).isZero();
             assertThat(got.get()).isNull();
             assertThat(holder.holder("middle").orElseThrow().owner()).isEqualTo(held.owner());
             holder.release(held);
@@ -817,5 +818,9 @@ class EtcdBackendTest {
                         .isPresent();
             }
         }
+    }
+
+    static int claimCount(EtcdBackend backend) {
+        return TestAccess.<Claims>field(backend, "claims").all().size();
     }
 }

@@ -197,7 +197,7 @@ class HandoverTest extends InterceptedFixture {
 
         clock.addAndGet(TimeUnit.MINUTES.toNanos(2));
 
-        await().until(() -> backend.claimCount() == 0);
+        await().until(() -> EtcdBackendTest.claimCount(backend) == 0);
         clock.addAndGet(TimeUnit.MINUTES.toNanos(1));
         assertThat(passed.await(30, TimeUnit.SECONDS)).isTrue();
         assertThat(backend.holders("", 100)).hasSameSizeAs(tickets);
@@ -217,7 +217,7 @@ class HandoverTest extends InterceptedFixture {
             assertThat(Thread.interrupted()).isTrue();
         }
 
-        await().until(() -> backend.claimCount() == 0);
+        await().until(() -> EtcdBackendTest.claimCount(backend) == 0);
         assertThat(backend.holder("a").orElseThrow().token()).isEqualTo(successor.token());
     }
 
@@ -312,7 +312,7 @@ class HandoverTest extends InterceptedFixture {
 
         if (!closes) {
             clock.addAndGet(LONG.toNanos());
-            await().until(() -> backend.claimCount() == 0);
+            await().until(() -> EtcdBackendTest.claimCount(backend) == 0);
         }
         backend.close();
 

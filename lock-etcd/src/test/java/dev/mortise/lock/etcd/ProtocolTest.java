@@ -191,7 +191,7 @@ class ProtocolTest extends InterceptedFixture {
         Grant first = grant("a");
         Runnable late = delayNext();
         pass(20);
-        await().until(() -> backend.claimCount() == 0);
+        await().until(() -> EtcdBackendTest.claimCount(backend) == 0);
         Grant second = backend.acquire(first.claim(), Duration.ZERO).grant().orElseThrow();
         late.run();
         assertThat(backend.renew(List.of(second)).live()).hasSize(1);

@@ -7,6 +7,8 @@ import static dev.mortise.lock.jdbc.TestStore.granted;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.TestAccess;
+import java.util.Map;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.jdbc.internal.sqlite.SqliteDialect;
 import dev.mortise.lock.jdbc.internal.sqlite.SqliteStatements;
@@ -154,7 +156,9 @@ class StatementsTest {
             granted(holder, claim("n" + i));
             assertThat(acquire(client, claim("n" + i))).isEmpty();
         }
-        assertThat(((TableBackend) client).remembered()).isEqualTo(1024);
+        Set<?> held = TestAccess.field(client, "acquisition.recentlyHeld");
+        Set<?> released = TestAccess.field(client, "acquisition.recentlyReleased");
+        assertThat(Math.max(held.size(), released.size())).isEqualTo(1024);
         // The most recent name is remembered. A forgotten one costs an extra statement, which writes nothing.
         sent.clear();
         acquire(client, claim("n1199"));

@@ -62,8 +62,4 @@ final class Contention {
         Long until = othersWaitUntil.isEmpty() ? null : othersWaitUntil.get(keys.channel());
         return until != null && until - System.nanoTime() > 0;
     }
-
-    boolean letsOthersFirst(StoredLayout keys) {
-        return headStartUntil.containsKey(keys.channel());
-    }
 }

@@ -61,7 +61,7 @@ final class RedisBackend implements LockBackend {
     private final Connections connections;
     private final Pipelines acquires;
     private final Pipelines releases;
-    final Waiters waiters;
+    private final Waiters waiters;
     private final Subscriber subscriber;
     private final Contention contention;
     private final Acquisition acquisition;
@@ -71,10 +71,10 @@ final class RedisBackend implements LockBackend {
     private final Listing listing;
     private volatile Set<String> versions = Set.of();
 
-    RedisBackend(Settings settings, Connections connections) {
+    RedisBackend(Settings settings, Connections connections, Duration poll) {
         this.settings = settings;
         this.connections = connections;
-        waiters = new Waiters(settings.prefix());
+        waiters = new Waiters(settings.prefix(), poll);
         subscriber = new Subscriber(
                 connections, waiters, settings.context().callTimeout().toNanos());
         contention = new Contention(waiters);
@@ -149,11 +149,6 @@ final class RedisBackend implements LockBackend {
     @Override
     public Optional<Grant> adopt(Grant held, Claim heir) {
         return acquisition.adopt(held, heir);
-    }
-
-    /** Whether a head start for other clients is recorded for this name. Only tests call this. */
-    boolean letsOthersFirst(String name) {
-        return contention.letsOthersFirst(settings.keys(name));
     }
 
     @Override

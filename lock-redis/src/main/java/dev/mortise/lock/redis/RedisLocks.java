@@ -6,6 +6,7 @@ import dev.mortise.lock.redis.internal.connection.ClusterServers;
 import dev.mortise.lock.redis.internal.connection.Connections;
 import dev.mortise.lock.redis.internal.connection.JedisVersion;
 import dev.mortise.lock.redis.internal.connection.Servers;
+import dev.mortise.lock.redis.internal.connection.Waiters;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import java.lang.reflect.Method;
@@ -112,7 +113,7 @@ public final class RedisLocks {
 
     private static LockBackend open(Servers servers, String prefix, BackendContext context) {
         Settings settings = new Settings(STORE, prefix, 0, servers.isCluster(), context);
-        return new RedisBackend(settings, new Connections(servers, null, context.callTimeout()))
+        return new RedisBackend(settings, new Connections(servers, null, context.callTimeout()), Waiters.POLL)
                 .probed(new Probe(STORE, prefix, 0, servers.isCluster()));
     }
 

@@ -9,6 +9,7 @@ import dev.mortise.lock.redis.internal.connection.SentinelServers;
 import dev.mortise.lock.redis.internal.connection.Servers;
 import dev.mortise.lock.redis.internal.connection.SingleServer;
 import dev.mortise.lock.redis.internal.connection.TlsSockets;
+import dev.mortise.lock.redis.internal.connection.Waiters;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Guarantees;
@@ -56,8 +57,16 @@ public final class RedisProvider implements BackendProvider {
     private static final Option<String> SENTINEL_PASSWORD =
             Option.secret("sentinel-password", "Password for the sentinels, if they require one.");
 
+    private final Duration poll;
+
     /** Called by {@link java.util.ServiceLoader}. */
-    public RedisProvider() {}
+    public RedisProvider() {
+        this(Waiters.POLL);
+    }
+
+    RedisProvider(Duration poll) {
+        this.poll = poll;
+    }
 
     @Override
     public Map<String, Guarantees> schemes() {
@@ -141,7 +150,7 @@ public final class RedisProvider implements BackendProvider {
             deployment = cluster ? new OwnCluster(hosts, config) : new SingleServer(hosts.get(0), config);
         }
         Connections servers = new Connections(deployment, config, timeout);
-        return new RedisBackend(new Settings(uri.toString(), prefix, replicas, cluster, context), servers)
+        return new RedisBackend(new Settings(uri.toString(), prefix, replicas, cluster, context), servers, poll)
                 .probed(new Probe(uri.toString(), prefix, replicas, cluster));
     }
 

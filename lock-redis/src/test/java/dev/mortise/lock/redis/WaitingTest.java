@@ -10,9 +10,12 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.TestAccess;
 import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.StoreUri;
 import dev.mortise.lock.tck.TcpProxy;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -70,10 +73,15 @@ class WaitingTest {
         assertThat(threads.awaitTermination(20, TimeUnit.SECONDS)).isTrue();
     }
 
+    /** A poll could hide a lost notification. */
     private RedisBackend withoutPolling(Duration callTimeout) {
-        RedisBackend backend = store.connect(callTimeout);
-        backend.waiters.pollInterval = TimeUnit.HOURS.toNanos(1);
-        return backend;
+        StoreUri uri = StoreUri.parse("redis://127.0.0.1:" + store.network.port(), Map.of());
+        return (RedisBackend)
+                new RedisProvider(Duration.ofHours(1)).open(uri, BackendContext.of(System::nanoTime, callTimeout));
+    }
+
+    private static Map<String, Long> headStarts(RedisBackend backend) {
+        return TestAccess.field(backend, "contention.headStartUntil");
     }
 
     /** Reconnects with a short call timeout, for a test that waits until a call times out. */
@@ -874,19 +882,20 @@ class WaitingTest {
         usePollingWaiter();
         Grant held = hold("a");
         assertThat(holder.release(held.claim())).isTrue();
-        assertThat(holder.letsOthersFirst("a")).isFalse();
+        assertThat(headStarts(holder)).isEmpty();
         held = hold("a");
         Future<Attempt> wait = wait("a", LONG);
         await().until(() -> queue("a").size() == 1);
         change("a", value -> value.replaceAll("\\d+$", "0"));
         assertThat(holder.release(held.claim())).isTrue();
-        assertThat(holder.letsOthersFirst("a")).isTrue();
+        assertThat(headStarts(holder))
+                .containsOnlyKeys(StoredLayout.of(StoredLayout.PREFIX, "a").channel());
         Grant next = granted(wait);
         assertThat(waiter.release(next.claim())).isTrue();
-        assertThat(waiter.letsOthersFirst("a")).isFalse();
+        assertThat(headStarts(waiter)).isEmpty();
         // The head start applies only to the next acquire.
         Grant again = holder.acquire(ScriptsTest.claim("a"), LONG).grant().orElseThrow();
-        assertThat(holder.letsOthersFirst("a")).isFalse();
+        assertThat(headStarts(holder)).isEmpty();
         assertThat(holder.release(again.claim())).isTrue();
     }
 

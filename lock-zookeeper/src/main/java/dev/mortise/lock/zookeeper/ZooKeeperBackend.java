@@ -137,11 +137,6 @@ final class ZooKeeperBackend implements LockBackend {
         return settings.store();
     }
 
-    /** Returns the numbers of claims and sessions that this backend keeps. For tests. */
-    String contents() {
-        return "claims " + claims.all().size() + ", sessions " + sessions.size();
-    }
-
     @Override
     public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
         return acquisition.acquire(claim, patience);

@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
+import dev.mortise.lock.TestAccess;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -18,6 +19,7 @@ import dev.mortise.lock.tck.TcpProxy;
 import dev.mortise.lock.zookeeper.internal.connection.Connector;
 import dev.mortise.lock.zookeeper.internal.connection.Hosts;
 import dev.mortise.lock.zookeeper.internal.connection.Rights;
+import dev.mortise.lock.zookeeper.internal.connection.Sessions;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -185,7 +187,7 @@ class ZooKeeperBackendTest {
             }
         }
         assertThat(Thread.activeCount()).isLessThanOrEqualTo(threads);
-        assertThat(backend.contents()).isEqualTo("claims 1000, sessions 1");
+        assertThat(contents(backend)).isEqualTo("claims 1000, sessions 1");
         long writes = writes();
         Renewal renewal = backend.renew(grants);
         assertThat(renewal.live()).hasSize(1000);
@@ -196,7 +198,7 @@ class ZooKeeperBackendTest {
             }
             assertThat(backend.release(grants.get(i).claim())).isTrue();
         }
-        assertThat(backend.contents()).startsWith("claims 0,");
+        assertThat(contents(backend)).startsWith("claims 0,");
     }
 
     /** Each waiter watches its predecessor, so a release wakes only the next one. */
@@ -374,7 +376,7 @@ class ZooKeeperBackendTest {
                     .ignoreExceptionsInstanceOf(LockStoreException.class)
                     .until(() -> !backend.release(held.claim()));
             assertThat(backend.renew(List.of(held)).ended()).containsExactly(held);
-            await().atMost(LONGEST).until(() -> backend.contents().startsWith("claims 0,"));
+            await().atMost(LONGEST).until(() -> contents(backend).startsWith("claims 0,"));
         }
     }
 
@@ -384,9 +386,9 @@ class ZooKeeperBackendTest {
                 ZooKeeperStore.connect(store.server.connectString(), Duration.ofSeconds(1), ZooKeeperStore.OPTIONS)) {
             Claim claim = claim(name(), Duration.ofMillis(800));
             granted(backend, claim);
-            assertThat(backend.contents()).isEqualTo("claims 1, sessions 1");
+            assertThat(contents(backend)).isEqualTo("claims 1, sessions 1");
             backend.release(claim);
-            await().atMost(LONGEST).until(() -> backend.contents().equals("claims 0, sessions 0"));
+            await().atMost(LONGEST).until(() -> contents(backend).equals("claims 0, sessions 0"));
             Claim next = claim(name(), Duration.ofMillis(800));
             granted(backend, next);
             assertThat(backend.release(next)).isTrue();
@@ -732,5 +734,10 @@ class ZooKeeperBackendTest {
                     .hasSize(1);
             assertThat(below.release(claim)).isTrue();
         }
+    }
+
+    private static String contents(ZooKeeperBackend backend) {
+        return "claims " + TestAccess.<Claims>field(backend, "claims").all().size() + ", sessions "
+                + TestAccess.<Sessions>field(backend, "sessions").size();
     }
 }

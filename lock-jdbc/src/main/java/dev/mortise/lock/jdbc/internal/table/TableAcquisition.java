@@ -138,11 +138,6 @@ final class TableAcquisition {
         recentlyReleased.add(encodedName);
     }
 
-    /** For tests: how many names are remembered as held. */
-    int remembered() {
-        return Math.max(recentlyHeld.size(), recentlyReleased.size());
-    }
-
     @SuppressWarnings("serial") // The map is never serialized.
     private static Map<String, Boolean> lru() {
         return new LinkedHashMap<>(16, 0.75f, true) {

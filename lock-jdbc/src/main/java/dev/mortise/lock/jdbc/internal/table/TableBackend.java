@@ -103,11 +103,6 @@ public final class TableBackend implements LockBackend {
         pruner.onAcquire();
     }
 
-    /** For tests: how many names are remembered as held. */
-    public int remembered() {
-        return acquisition.remembered();
-    }
-
     @Override
     public Set<String> serverVersions() {
         return connections.uninterrupted(

@@ -41,7 +41,7 @@ public final class Waiters {
      * How long a waiter relies on notifications before it sends another request. A deleted key publishes nothing, and a
      * dropped connection delivers nothing. With the {@code PING} before it, this stays below one request a second.
      */
-    private static final long POLL = TimeUnit.MILLISECONDS.toNanos(2500);
+    public static final Duration POLL = Duration.ofMillis(2500);
 
     /** Guards this object and the state of the {@link Subscriber}. No request is sent under it. */
     final ReentrantLock mutex = new ReentrantLock();
@@ -64,10 +64,10 @@ public final class Waiters {
     private long failedConnections;
     private boolean closed;
 
-    /** The poll interval in nanoseconds. Tests lengthen it, so that a poll cannot hide a lost notification. */
-    public volatile long pollInterval = POLL;
+    private final long pollInterval;
 
-    public Waiters(String prefix) {
+    public Waiters(String prefix, Duration poll) {
+        pollInterval = poll.toNanos();
         ownChannel = prefix + ":to:" + self;
     }
 
