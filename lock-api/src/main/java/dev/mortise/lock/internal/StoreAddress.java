@@ -23,7 +23,6 @@ import java.util.stream.Collectors;
 public final class StoreAddress {
     private static final String FILE = "-file";
     private static final Set<String> LOGIN = Set.of("user", "password");
-    private static final Set<String> ALSO_OF_H2 = Set.of("user", "password", "schema");
     private static final Pattern OPTION_IN_PATH = Pattern.compile("[;&] *[\\w.-]+ *=");
 
     /** Other drivers have URLs of their own syntax, which stay untouched. */
@@ -75,12 +74,12 @@ public final class StoreAddress {
                 : ALIASES.getOrDefault(given.scheme(), given.scheme());
         Optional<BackendProvider> provider = provider(scheme);
         Set<String> known = knownOptions(provider.map(BackendProvider::options).orElse(List.of()));
-        if (UriText.MONGODB.contains(scheme)
+        if (DriverSyntax.of(scheme) == DriverSyntax.MONGODB
                 && provider.filter(StoreAddress::isOurs).isPresent()) {
-            given = given.fromMongoDb(known);
+            given = DriverSyntax.fromMongoDb(given, known);
             uri = given.text();
             options.clear();
-            more.forEach((name, value) -> add(UriText.spelling(name, known), value));
+            more.forEach((name, value) -> add(DriverSyntax.mongoDbSpelling(name, known), value));
         }
         if (OWN_JDBC.contains(scheme)) {
             requireSeparators(given, known);
@@ -170,9 +169,7 @@ public final class StoreAddress {
         uri.requireSecretsInPlace();
         String afterLogin = uri.base().substring(uri.base().lastIndexOf('@') + 1);
         boolean inPath = OPTION_IN_PATH.matcher(afterLogin).find() && !isExistingSqliteFile(uri);
-        boolean inSettings = known.stream()
-                .anyMatch(name -> uri.settings().contains("?" + name + "=")
-                        || (!ALSO_OF_H2.contains(name) && uri.settings().contains(";" + name + "=")));
+        boolean inSettings = known.stream().anyMatch(name -> DriverSyntax.isAmongH2Settings(uri.settings(), name));
         if (inPath || inSettings) {
             throw UriText.invalid(
                     "an option follows a wrong separator; write ?name=value&name=value directly after the path");

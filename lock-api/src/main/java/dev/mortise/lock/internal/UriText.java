@@ -1,44 +1,44 @@
 package dev.mortise.lock.internal;
 
-import java.net.URLDecoder;
+import java.io.ByteArrayOutputStream;
 import java.net.URLEncoder;
+import java.nio.ByteBuffer;
+import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
 import java.util.function.Predicate;
-import java.util.regex.MatchResult;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A store's URI as text, split so that single options can be read or changed while the rest stays as it was written.
  * It may hold secrets. Immutable.
  */
 public final class UriText {
-    /** The schemes whose URIs users copy from their MongoDB driver, which has a looser syntax. */
-    static final Set<String> MONGODB = Set.of("mongodb", "mongodb+srv");
-
     private static final Pattern SCHEME = Pattern.compile("(?i)^((?:jdbc:)?[a-z][a-z0-9+.-]*):");
     private static final Pattern SECRET_NAME = Pattern.compile("(?i)pass|pwd|secret|token$");
     private static final Pattern SECRET_VALUE =
             Pattern.compile("(?i)(password|passwd|pwd)\\s*(=|%3d)|[;&?\\s](password|pwd|pass)[:=]");
     private static final Pattern USER_INFO = Pattern.compile("^([^/]*//[^/:@]*)(:[^/]*)@");
 
+    private static final String HEX = "0123456789abcdef";
+
     /** Everything before the options. */
     private final String base;
 
-    /** Each {@code name=value} of the query, not decoded. */
-    private final List<String> pairs;
+    private final List<Pair> pairs;
 
-    /** H2's own settings, from the first semicolon on. */
+    /** A driver's own settings after the query; see {@link DriverSyntax}. */
     private final String settings;
 
-    private UriText(String base, List<String> pairs, String settings) {
+    private UriText(String base, List<Pair> pairs, String settings) {
         if (pairs.size() > Inputs.MOST) {
             throw invalid("it has more than " + Inputs.MOST + " options");
         }
@@ -47,14 +47,42 @@ public final class UriText {
         this.settings = settings;
     }
 
+    /** An option as it is written. The value is null if there is no equals sign. */
+    public record Pair(String writtenName, @Nullable String value) {
+        /** Splits a query at a regular expression. */
+        public static List<Pair> split(String query, String separator) {
+            return Stream.of(query.isEmpty() ? new String[0] : query.split(separator, -1))
+                    .map(pair -> pair.split("=", 2))
+                    .map(parts -> new Pair(parts[0], parts.length == 1 ? null : parts[1]))
+                    .toList();
+        }
+
+        /** Decoded if that is possible, because a driver may accept what we do not. */
+        String name() {
+            try {
+                return decode(strip(writtenName), "option's name");
+            } catch (IllegalArgumentException e) {
+                return strip(writtenName);
+            }
+        }
+
+        String text() {
+            return value == null ? writtenName : writtenName + "=" + value;
+        }
+
+        @Override
+        public String toString() {
+            return "an option"; // It may be a secret.
+        }
+    }
+
     public static UriText of(String uri) {
         String text = strip(Inputs.limited("uri", Objects.requireNonNull(uri, "uri")));
-        int semicolon = schemeOf(text).equals("jdbc:h2") ? text.indexOf(';') : -1;
-        String[] parts = (semicolon < 0 ? text : text.substring(0, semicolon)).split("\\?", 2);
-        String separator = MONGODB.contains(schemeOf(text)) ? "&|;(?=[\\w-]+=)" : "&";
-        List<String> pairs =
-                parts.length == 1 || parts[1].isEmpty() ? List.of() : List.of(parts[1].split(separator, -1));
-        return new UriText(strip(parts[0]), pairs, semicolon < 0 ? "" : text.substring(semicolon));
+        DriverSyntax syntax = DriverSyntax.of(schemeOf(text));
+        int settings = syntax.startOfSettings(text);
+        String[] parts = text.substring(0, settings).split("\\?", 2);
+        List<Pair> pairs = Pair.split(parts.length == 1 ? "" : parts[1], syntax.separator());
+        return new UriText(strip(parts[0]), pairs, text.substring(settings));
     }
 
     /** Removes surrounding white space, including the invisible kinds that copying and editors add. */
@@ -97,19 +125,18 @@ public final class UriText {
         return settings;
     }
 
-    public List<String> names() {
-        return pairs.stream().map(UriText::name).toList();
+    List<Pair> pairs() {
+        return pairs;
     }
 
-    private static String name(String pair) {
-        String name = strip(pair.split("=", 2)[0]);
-        return decode(name).orElse(name);
+    public List<String> names() {
+        return pairs.stream().map(Pair::name).toList();
     }
 
     /** The decoded value of an option in the query. */
     public Optional<String> get(String name) {
         List<String> values = pairs.stream()
-                .filter(pair -> name(pair).equals(name))
+                .filter(pair -> pair.name().equals(name))
                 .map(UriText::value)
                 .distinct()
                 .toList();
@@ -119,75 +146,86 @@ public final class UriText {
         return values.stream().findFirst();
     }
 
-    private static String value(String pair) {
-        String[] parts = pair.split("=", 2);
-        if (parts.length < 2) {
+    private static String value(Pair pair) {
+        if (pair.value() == null) {
             throw invalid("options are written ?name=value&name=value");
         }
-        return decode(strip(parts[1])).orElseThrow(() -> invalid("in an option, the character % must be written %25"));
+        // A JDBC URL may have bytes that are not UTF-8, which are replaced.
+        return new String(bytes(strip(pair.value()), "options"), StandardCharsets.UTF_8);
     }
 
-    private static Optional<String> decode(String text) {
+    /** Decodes percent-encoded UTF-8. An error names the part of the URI, {@code what}, and never shows the text. */
+    public static String decode(String text, String what) {
         try {
-            return Optional.of(URLDecoder.decode(text.replace("+", "%2B"), StandardCharsets.UTF_8));
-        } catch (IllegalArgumentException e) {
-            return Optional.empty(); // Drop the exception, because its message quotes the text, which may be secret.
+            return StandardCharsets.UTF_8
+                    .newDecoder()
+                    .decode(ByteBuffer.wrap(bytes(text, what)))
+                    .toString();
+        } catch (CharacterCodingException e) {
+            // The cause is dropped, so that no part of the value can appear in a log.
+            throw invalid("the percent-encoding of the " + what
+                    + " is not UTF-8; if it is not meant as percent-encoding, " + mustEncode('%'));
         }
+    }
+
+    private static byte[] bytes(String text, String what) {
+        ByteArrayOutputStream bytes = new ByteArrayOutputStream(text.length());
+        for (int i = 0; i < text.length(); ) {
+            int c = text.codePointAt(i);
+            if (c == '%') {
+                int high = i + 2 < text.length() ? HEX.indexOf(Character.toLowerCase(text.charAt(i + 1))) : -1;
+                int low = i + 2 < text.length() ? HEX.indexOf(Character.toLowerCase(text.charAt(i + 2))) : -1;
+                if (high < 0 || low < 0) {
+                    throw invalid("in the " + what + ", " + mustEncode('%'));
+                }
+                bytes.write(high * 16 + low);
+                i += 3;
+            } else if (Character.getType(c) == Character.SURROGATE) {
+                throw invalid("in the " + what + " there is an unpaired surrogate");
+            } else {
+                byte[] encoded = Character.toString(c).getBytes(StandardCharsets.UTF_8);
+                bytes.write(encoded, 0, encoded.length);
+                i += Character.charCount(c);
+            }
+        }
+        return bytes.toByteArray();
+    }
+
+    static String encode(String text) {
+        return URLEncoder.encode(text, StandardCharsets.UTF_8)
+                .replace("+", "%20")
+                .replace("%2F", "/");
     }
 
     public UriText withBase(String other) {
         return new UriText(other, pairs, settings);
     }
 
+    UriText withPairs(List<Pair> others) {
+        return new UriText(base, others, settings);
+    }
+
+    UriText withSettings(String other) {
+        return new UriText(base, pairs, other);
+    }
+
     public UriText without(Predicate<String> name) {
-        return new UriText(
-                base, pairs.stream().filter(pair -> !name.test(name(pair))).toList(), settings);
-    }
-
-    /** Writes the known options of a MongoDB URI in our syntax. Unknown ones may be parts of a password, and stay. */
-    UriText fromMongoDb(Set<String> known) {
-        List<String> strict = new ArrayList<>();
-        for (String pair : pairs) {
-            String name = spelling(name(pair), known);
-            int equals = pair.indexOf('=');
-            String written = equals > 0 && known.contains(name)
-                    ? name + pair.substring(equals).replace("@", "%40")
-                    : pair;
-            // Read preference tags may be repeated, and have no effect on locks.
-            if (!pair.isEmpty() && !strict.contains(written) && !name.equals("readPreferenceTags")) {
-                strict.add(written);
-            }
-        }
-        return new UriText(base, strict, settings);
-    }
-
-    static String spelling(String name, Set<String> known) {
-        return known.stream().filter(name::equalsIgnoreCase).findFirst().orElse(name);
+        return withPairs(pairs.stream().filter(pair -> !name.test(pair.name())).toList());
     }
 
     /** Adds or replaces an option. A JDBC driver reads {@code user} itself, each in its own syntax. */
     public UriText with(String name, String value) {
-        if (name.equals("user") && scheme().equals("jdbc:h2")) {
-            return new UriText(base, pairs, settings + ";USER=" + value.replaceAll("[;\\\\]", "\\\\$0"));
-        }
-        boolean verbatim = name.equals("user") && scheme().equals("jdbc:mariadb") && !value.contains("&");
-        List<String> all = new ArrayList<>(without(name::equals).pairs);
-        all.add(name + "="
-                + (verbatim
-                        ? value
-                        : URLEncoder.encode(value, StandardCharsets.UTF_8)
-                                .replace("+", "%20")
-                                .replace("%2F", "/")));
-        return new UriText(base, all, settings);
+        return name.equals("user") ? DriverSyntax.of(scheme()).withUser(this, value) : withWritten(name, encode(value));
+    }
+
+    UriText withWritten(String name, String written) {
+        List<Pair> all = new ArrayList<>(without(name::equals).pairs);
+        all.add(new Pair(name, written));
+        return withPairs(all);
     }
 
     public UriText withoutSecrets() {
-        String open = Pattern.compile("(?s);(?:\\\\.|[^;])*+")
-                .matcher(settings)
-                .results()
-                .map(MatchResult::group)
-                .filter(setting -> !SECRET_NAME.matcher(setting).find())
-                .collect(Collectors.joining());
+        String open = DriverSyntax.withoutH2Settings(settings, SECRET_NAME.asPredicate());
         return new UriText(baseWithoutPassword().replace("//@", "//"), pairs, open).without(UriText::isSecret);
     }
 
@@ -198,23 +236,28 @@ public final class UriText {
     /** Refuses a password that a wrong separator has made part of a path or of another option, where errors would show it. */
     public void requireSecretsInPlace() {
         boolean misplaced = SECRET_VALUE.matcher(baseWithoutPassword()).find();
-        for (String pair : pairs) {
-            misplaced |= isSecret(name(pair))
-                    ? !name(pair).matches("[\\w.-]+") || !pair.contains("=")
-                    : SECRET_VALUE.matcher(pair).find();
+        for (Pair pair : pairs) {
+            misplaced |= isSecret(pair.name())
+                    ? !pair.name().matches("[\\w.-]+") || pair.value() == null
+                    : SECRET_VALUE.matcher(pair.text()).find();
         }
         if (misplaced) {
             throw invalid("a password follows a wrong separator; options are written "
-                    + (scheme().equals("jdbc:h2") ? ";USER=name;PASSWORD=value" : "?name=value&password=value"));
+                    + DriverSyntax.of(scheme()).loginExample());
         }
     }
 
     /** The URI, with its secrets. */
     public String text() {
-        return base + (pairs.isEmpty() ? "" : "?" + String.join("&", pairs)) + settings;
+        String query = pairs.stream().map(Pair::text).collect(Collectors.joining("&"));
+        return base + (pairs.isEmpty() ? "" : "?" + query) + settings;
     }
 
-    static IllegalArgumentException invalid(String why) {
+    public static String mustEncode(char c) {
+        return "the character " + c + " must be written " + String.format("%%%02X", (int) c);
+    }
+
+    public static IllegalArgumentException invalid(String why) {
         return new IllegalArgumentException("uri cannot be read: " + why);
     }
 }

@@ -1,11 +1,11 @@
 package dev.mortise.lock.spi;
 
+import static dev.mortise.lock.internal.UriText.decode;
+import static dev.mortise.lock.internal.UriText.invalid;
+import static dev.mortise.lock.internal.UriText.mustEncode;
+
 import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.internal.UriText;
-import java.io.ByteArrayOutputStream;
-import java.nio.ByteBuffer;
-import java.nio.charset.CharacterCodingException;
-import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -39,8 +39,6 @@ public final class StoreUri {
 
     /** Enough to show the servers of a cluster in full. */
     private static final int LONGEST_SHOWN = 512;
-
-    private static final String HEX = "0123456789abcdef";
 
     private final String scheme;
     private final @Nullable String user;
@@ -108,7 +106,7 @@ public final class StoreUri {
         int colon = uri.indexOf(':');
         String scheme = colon < 0 ? "" : uri.substring(0, colon).toLowerCase(Locale.ROOT);
         if (!SCHEME.matcher(scheme).matches()) {
-            throw bad("it must start with a scheme, as in redis://host or jdbc:sqlite:file");
+            throw invalid("it must start with a scheme, as in redis://host or jdbc:sqlite:file");
         }
         Map<String, String> options = new TreeMap<>();
         more.forEach((name, value) -> put(options, name, Objects.requireNonNull(value, name)));
@@ -118,25 +116,28 @@ public final class StoreUri {
             int end = uri.indexOf(':', colon + 1);
             String database = end < 0 ? "" : uri.substring(colon + 1, end).toLowerCase(Locale.ROOT);
             if (!SCHEME.matcher(database).matches()) {
-                throw bad("a JDBC URL starts with jdbc: and the database, as in jdbc:sqlite:file");
+                throw invalid("a JDBC URL starts with jdbc: and the database, as in jdbc:sqlite:file");
             }
             return new StoreUri("jdbc:" + database, user, password, List.of(), "", options, uri, Map.of());
         }
         if (!uri.startsWith("//", colon + 1)) {
             // Before an @, the supposed scheme may be the start of a login.
-            throw bad((uri.contains("@") ? "the scheme" : "'" + scheme + ":'")
+            throw invalid((uri.contains("@") ? "the scheme" : "'" + scheme + ":'")
                     + " must be followed by //, as in redis://host; a file is written jdbc:sqlite:file");
         }
         String rest = uri.substring(colon + 3);
         if (rest.indexOf('#') >= 0) {
-            throw bad("in user, password, path and options, " + must('#'));
+            throw invalid("in user, password, path and options, " + mustEncode('#'));
         }
         int authorityEnd = firstOf(rest, "/?");
         String authority = rest.substring(0, authorityEnd);
         int at = authority.indexOf('@');
         if (rest.indexOf('@', at + 1) >= 0) {
             // The login has a second @, or a / or ? in it ended the authority early.
-            throw bad(at >= 0 ? must('@') : must('@') + ", and before it " + must('/') + " and " + must('?'));
+            throw invalid(
+                    at >= 0
+                            ? mustEncode('@')
+                            : mustEncode('@') + ", and before it " + mustEncode('/') + " and " + mustEncode('?'));
         }
         if (at >= 0) {
             String userInfo = authority.substring(0, at);
@@ -153,25 +154,22 @@ public final class StoreUri {
         String tail = rest.substring(authorityEnd);
         int question = tail.indexOf('?');
         String path = decode(UriText.strip(question < 0 ? tail : tail.substring(0, question)), "path");
-        if (question >= 0 && question < tail.length() - 1) {
-            boolean afterSecret = false;
-            for (String pair : tail.substring(question + 1).split("&", -1)) {
-                int equals = pair.indexOf('=');
-                if (equals <= 0 || pair.indexOf('=', equals + 1) >= 0) {
-                    throw bad("options are written ?name=value&name=value, with = and & in a value as %3D and %26");
-                }
-                String name = decode(UriText.strip(pair.substring(0, equals)), "option's name");
-                String written = pair.substring(equals + 1);
-                // A name after a password may be the rest of that password, so errors do not show it.
-                String value = decode(
-                        UriText.isSecret(name) ? written : UriText.strip(written),
-                        afterSecret ? "options" : "option " + Inputs.shown(name));
-                afterSecret |= UriText.isSecret(name);
-                switch (name) {
-                    case "user" -> user = once(user, value, name);
-                    case "password" -> password = once(password, value, name);
-                    default -> put(options, name, value);
-                }
+        boolean afterSecret = false;
+        for (UriText.Pair pair : UriText.Pair.split(question < 0 ? "" : tail.substring(question + 1), "&")) {
+            String written = pair.value();
+            if (pair.writtenName().isEmpty() || written == null || written.contains("=")) {
+                throw invalid("options are written ?name=value&name=value, with = and & in a value as %3D and %26");
+            }
+            String name = decode(UriText.strip(pair.writtenName()), "option's name");
+            // A name after a password may be the rest of that password, so errors do not show it.
+            String value = decode(
+                    UriText.isSecret(name) ? written : UriText.strip(written),
+                    afterSecret ? "options" : "option " + Inputs.shown(name));
+            afterSecret |= UriText.isSecret(name);
+            switch (name) {
+                case "user" -> user = once(user, value, name);
+                case "password" -> password = once(password, value, name);
+                default -> put(options, name, value);
             }
         }
         return new StoreUri(scheme, user, password, hosts, path, options, uri, Map.of());
@@ -186,14 +184,14 @@ public final class StoreUri {
             String part = UriText.strip(written);
             int number = hosts.size() + 1;
             if (number > Inputs.MOST) {
-                throw bad("it has more than " + Inputs.MOST + " hosts");
+                throw invalid("it has more than " + Inputs.MOST + " hosts");
             }
             int bracket = part.indexOf(']');
             int colon = part.indexOf(':', Math.max(bracket, 0));
             String name = colon < 0 ? part : part.substring(0, colon);
             int port = 0;
             if (bracket < 0 && colon >= 0 && part.indexOf(':', colon + 1) >= 0) {
-                throw bad(
+                throw invalid(
                         "host " + number + " has several colons; an IPv6 address is written in brackets, as in [::1]");
             }
             if (colon >= 0) {
@@ -201,7 +199,7 @@ public final class StoreUri {
             }
             if (!HOST.matcher(name).matches()) {
                 // The host is not shown, because a password with an unencoded character can end up here.
-                throw bad("host " + number + " is not a name, an IPv4 address or an [IPv6 address]");
+                throw invalid("host " + number + " is not a name, an IPv4 address or an [IPv6 address]");
             }
             hosts.add(new Host(bracket < 0 ? name : name.substring(1, bracket).replace("%25", "%"), port));
         }
@@ -215,7 +213,7 @@ public final class StoreUri {
                 return port;
             }
         }
-        throw bad("the port of host " + host + " is not a number from 1 to 65535");
+        throw invalid("the port of host " + host + " is not a number from 1 to 65535");
     }
 
     private static int firstOf(String text, String characters) {
@@ -227,61 +225,21 @@ public final class StoreUri {
         return text.length();
     }
 
-    private static String decode(String text, String what) {
-        ByteArrayOutputStream bytes = new ByteArrayOutputStream(text.length());
-        for (int i = 0; i < text.length(); ) {
-            int c = text.codePointAt(i);
-            if (c == '%') {
-                int high = i + 2 < text.length() ? HEX.indexOf(Character.toLowerCase(text.charAt(i + 1))) : -1;
-                int low = i + 2 < text.length() ? HEX.indexOf(Character.toLowerCase(text.charAt(i + 2))) : -1;
-                if (high < 0 || low < 0) {
-                    throw bad("in the " + what + ", " + must('%'));
-                }
-                bytes.write(high * 16 + low);
-                i += 3;
-            } else if (Character.getType(c) == Character.SURROGATE) {
-                throw bad("in the " + what + " there is an unpaired surrogate");
-            } else {
-                byte[] encoded = Character.toString(c).getBytes(StandardCharsets.UTF_8);
-                bytes.write(encoded, 0, encoded.length);
-                i += Character.charCount(c);
-            }
-        }
-        try {
-            return StandardCharsets.UTF_8
-                    .newDecoder()
-                    .decode(ByteBuffer.wrap(bytes.toByteArray()))
-                    .toString();
-        } catch (CharacterCodingException e) {
-            // The cause is dropped, so that no part of the value can appear in a log.
-            throw bad("the percent-encoding of the " + what + " is not UTF-8; if it is not meant as percent-encoding, "
-                    + must('%'));
-        }
-    }
-
     private static void put(Map<String, String> options, String name, String value) {
         Inputs.limited("an option's name", name, LONGEST_OPTION_NAME);
         if (options.size() == Inputs.MOST) {
-            throw bad("it has more than " + Inputs.MOST + " options");
+            throw invalid("it has more than " + Inputs.MOST + " options");
         }
         if (options.putIfAbsent(name, Inputs.limited("option " + Inputs.shown(name), value)) != null) {
-            throw bad("option " + Inputs.shown(name) + " is given twice");
+            throw invalid("option " + Inputs.shown(name) + " is given twice");
         }
     }
 
     private static String once(@Nullable String before, String value, String what) {
         if (before != null) {
-            throw bad(what + " is given twice");
+            throw invalid(what + " is given twice");
         }
         return value;
-    }
-
-    private static String must(char c) {
-        return "the character " + c + " must be written " + String.format("%%%02X", (int) c);
-    }
-
-    private static IllegalArgumentException bad(String why) {
-        return new IllegalArgumentException("uri cannot be read: " + why);
     }
 
     /** The scheme in lower case; for JDBC with the database, as in {@code jdbc:sqlite}. */
