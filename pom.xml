@@ -815,9 +815,33 @@
         <excludedGroups>thorough</excludedGroups>
         <maven.test.redirectTestOutputToFile>false</maven.test.redirectTestOutputToFile>
         <mortise.tck.scenarios>20</mortise.tck.scenarios>
-        <skipTests>true</skipTests>
         <mortise.simulation.scale>4</mortise.simulation.scale>
       </properties>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.codehaus.mojo</groupId>
+            <artifactId>build-helper-maven-plugin</artifactId>
+            <version>3.6.2</version>
+            <executions>
+              <execution>
+                <!-- Sets skipTests to true in every module whose folder is not the named one. -->
+                <id>skip-other-modules</id>
+                <goals>
+                  <goal>regex-property</goal>
+                </goals>
+                <configuration>
+                  <name>skipTests</name>
+                  <value>${project.basedir}</value>
+                  <regex>^(?!.*/\Q${mortise.only}\E$).+</regex>
+                  <replacement>true</replacement>
+                  <failIfNoMatch>false</failIfNoMatch>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
     </profile>
     <profile>
       <!-- The tier of CI. -->

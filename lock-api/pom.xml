@@ -35,19 +35,4 @@
       </plugin>
     </plugins>
   </build>
-
-  <profiles>
-    <profile>
-      <id>only-lock-api</id>
-      <activation>
-        <property>
-          <name>mortise.only</name>
-          <value>lock-api</value>
-        </property>
-      </activation>
-      <properties>
-        <skipTests>false</skipTests>
-      </properties>
-    </profile>
-  </profiles>
 </project>

@@ -254,19 +254,4 @@
       </plugin>
     </plugins>
   </build>
-
-  <profiles>
-    <profile>
-      <id>only-lock-bench</id>
-      <activation>
-        <property>
-          <name>mortise.only</name>
-          <value>lock-bench</value>
-        </property>
-      </activation>
-      <properties>
-        <skipTests>false</skipTests>
-      </properties>
-    </profile>
-  </profiles>
 </project>

@@ -276,17 +276,5 @@
         </plugins>
       </build>
     </profile>
-    <profile>
-      <id>only-lock-cli</id>
-      <activation>
-        <property>
-          <name>mortise.only</name>
-          <value>lock-cli</value>
-        </property>
-      </activation>
-      <properties>
-        <skipTests>false</skipTests>
-      </properties>
-    </profile>
   </profiles>
 </project>

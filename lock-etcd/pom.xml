@@ -202,17 +202,5 @@
         </plugins>
       </build>
     </profile>
-    <profile>
-      <id>only-lock-etcd</id>
-      <activation>
-        <property>
-          <name>mortise.only</name>
-          <value>lock-etcd</value>
-        </property>
-      </activation>
-      <properties>
-        <skipTests>false</skipTests>
-      </properties>
-    </profile>
   </profiles>
 </project>

@@ -158,17 +158,5 @@
         </dependency>
       </dependencies>
     </profile>
-    <profile>
-      <id>only-lock-jdbc</id>
-      <activation>
-        <property>
-          <name>mortise.only</name>
-          <value>lock-jdbc</value>
-        </property>
-      </activation>
-      <properties>
-        <skipTests>false</skipTests>
-      </properties>
-    </profile>
   </profiles>
 </project>

@@ -83,17 +83,5 @@
         </dependency>
       </dependencies>
     </profile>
-    <profile>
-      <id>only-lock-mongodb</id>
-      <activation>
-        <property>
-          <name>mortise.only</name>
-          <value>lock-mongodb</value>
-        </property>
-      </activation>
-      <properties>
-        <skipTests>false</skipTests>
-      </properties>
-    </profile>
   </profiles>
 </project>

@@ -142,17 +142,5 @@
         </plugins>
       </build>
     </profile>
-    <profile>
-      <id>only-lock-redis</id>
-      <activation>
-        <property>
-          <name>mortise.only</name>
-          <value>lock-redis</value>
-        </property>
-      </activation>
-      <properties>
-        <skipTests>false</skipTests>
-      </properties>
-    </profile>
   </profiles>
 </project>

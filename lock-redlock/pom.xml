@@ -231,17 +231,5 @@
         </plugins>
       </build>
     </profile>
-    <profile>
-      <id>only-lock-redlock</id>
-      <activation>
-        <property>
-          <name>mortise.only</name>
-          <value>lock-redlock</value>
-        </property>
-      </activation>
-      <properties>
-        <skipTests>false</skipTests>
-      </properties>
-    </profile>
   </profiles>
 </project>

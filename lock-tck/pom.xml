@@ -138,17 +138,5 @@
         </plugins>
       </build>
     </profile>
-    <profile>
-      <id>only-lock-tck</id>
-      <activation>
-        <property>
-          <name>mortise.only</name>
-          <value>lock-tck</value>
-        </property>
-      </activation>
-      <properties>
-        <skipTests>false</skipTests>
-      </properties>
-    </profile>
   </profiles>
 </project>

@@ -110,17 +110,5 @@
         </dependency>
       </dependencies>
     </profile>
-    <profile>
-      <id>only-lock-zookeeper</id>
-      <activation>
-        <property>
-          <name>mortise.only</name>
-          <value>lock-zookeeper</value>
-        </property>
-      </activation>
-      <properties>
-        <skipTests>false</skipTests>
-      </properties>
-    </profile>
   </profiles>
 </project>

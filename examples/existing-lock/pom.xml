@@ -68,17 +68,5 @@
         </dependency>
       </dependencies>
     </profile>
-    <profile>
-      <id>only-example-existing-lock</id>
-      <activation>
-        <property>
-          <name>mortise.only</name>
-          <value>examples/existing-lock</value>
-        </property>
-      </activation>
-      <properties>
-        <skipTests>false</skipTests>
-      </properties>
-    </profile>
   </profiles>
 </project>

@@ -115,17 +115,5 @@
         </dependency>
       </dependencies>
     </profile>
-    <profile>
-      <id>only-example-programs</id>
-      <activation>
-        <property>
-          <name>mortise.only</name>
-          <value>examples/programs</value>
-        </property>
-      </activation>
-      <properties>
-        <skipTests>false</skipTests>
-      </properties>
-    </profile>
   </profiles>
 </project>

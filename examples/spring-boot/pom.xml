@@ -140,17 +140,5 @@
         </dependency>
       </dependencies>
     </profile>
-    <profile>
-      <id>only-example-spring-boot</id>
-      <activation>
-        <property>
-          <name>mortise.only</name>
-          <value>examples/spring-boot</value>
-        </property>
-      </activation>
-      <properties>
-        <skipTests>false</skipTests>
-      </properties>
-    </profile>
   </profiles>
 </project>

@@ -206,17 +206,5 @@
         </dependency>
       </dependencies>
     </profile>
-    <profile>
-      <id>only-integrations-acceptance</id>
-      <activation>
-        <property>
-          <name>mortise.only</name>
-          <value>integrations/acceptance</value>
-        </property>
-      </activation>
-      <properties>
-        <skipTests>false</skipTests>
-      </properties>
-    </profile>
   </profiles>
 </project>

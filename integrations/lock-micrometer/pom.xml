@@ -60,17 +60,5 @@
         </dependency>
       </dependencies>
     </profile>
-    <profile>
-      <id>only-lock-micrometer</id>
-      <activation>
-        <property>
-          <name>mortise.only</name>
-          <value>integrations/lock-micrometer</value>
-        </property>
-      </activation>
-      <properties>
-        <skipTests>false</skipTests>
-      </properties>
-    </profile>
   </profiles>
 </project>

@@ -71,17 +71,5 @@
         </dependency>
       </dependencies>
     </profile>
-    <profile>
-      <id>only-lock-shedlock</id>
-      <activation>
-        <property>
-          <name>mortise.only</name>
-          <value>integrations/lock-shedlock</value>
-        </property>
-      </activation>
-      <properties>
-        <skipTests>false</skipTests>
-      </properties>
-    </profile>
   </profiles>
 </project>

@@ -300,17 +300,5 @@
         </dependency>
       </dependencies>
     </profile>
-    <profile>
-      <id>only-lock-spring-boot-starter</id>
-      <activation>
-        <property>
-          <name>mortise.only</name>
-          <value>integrations/lock-spring-boot-starter</value>
-        </property>
-      </activation>
-      <properties>
-        <skipTests>false</skipTests>
-      </properties>
-    </profile>
   </profiles>
 </project>

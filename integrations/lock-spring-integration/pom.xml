@@ -80,17 +80,5 @@
         </dependency>
       </dependencies>
     </profile>
-    <profile>
-      <id>only-lock-spring-integration</id>
-      <activation>
-        <property>
-          <name>mortise.only</name>
-          <value>integrations/lock-spring-integration</value>
-        </property>
-      </activation>
-      <properties>
-        <skipTests>false</skipTests>
-      </properties>
-    </profile>
   </profiles>
 </project>
