@@ -5,7 +5,7 @@ import java.util.concurrent.Semaphore;
 import java.util.function.BooleanSupplier;
 
 /**
- * Limits the acquires that one client has in flight, on stores that do not combine calls. Further acquires wait here,
+ * Limits the acquires that one client has in flight. Further acquires wait here,
  * in order. At the servers they would delay every response, until requests time out and their retries add to the load.
  * Thread-safe.
  */
@@ -27,7 +27,7 @@ public final class AcquireLimit {
             throw closed.getAsBoolean()
                     ? StoreFailure.closed()
                     : StoreFailure.unavailable(
-                            "timed out behind this client's other acquires", "look for slow servers", false, null);
+                            "timed out behind this client's other acquires", "look for slow servers", Effect.NONE);
         }
     }
 

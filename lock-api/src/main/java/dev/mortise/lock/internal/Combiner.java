@@ -91,8 +91,7 @@ public final class Combiner<Q, R> implements AutoCloseable {
                 throw StoreFailure.unavailable(
                         "earlier calls of this client kept the connections for too long",
                         "look for a slow or hanging server",
-                        false,
-                        null);
+                        Effect.NONE);
             }
         } catch (InterruptedException e) {
             if (call.take()) {
@@ -101,7 +100,7 @@ public final class Combiner<Q, R> implements AutoCloseable {
             Thread.currentThread().interrupt();
         }
         if (!call.deadline.awaitUninterruptibly(call.done::await)) {
-            throw StoreFailure.unavailable("no response in time", "look for a slow or hanging server", true, null);
+            throw StoreFailure.unavailable("no response in time", "look for a slow or hanging server", Effect.POSSIBLE);
         }
         if (call.failure != null) {
             throw call.failure;
@@ -153,7 +152,7 @@ public final class Combiner<Q, R> implements AutoCloseable {
             } catch (Throwable e) {
                 StoreFailure failure = e instanceof StoreFailure known
                         ? known
-                        : new StoreFailure("a batch of calls failed", "see this exception's cause", true, e);
+                        : new StoreFailure("a batch of calls failed", "see this exception's cause", Effect.POSSIBLE, e);
                 batch.forEach(call -> call.failure = failure);
             }
             batch.forEach(call -> call.done.countDown());

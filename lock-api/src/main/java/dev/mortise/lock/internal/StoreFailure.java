@@ -28,35 +28,49 @@ public class StoreFailure extends Exception {
     private final String advice;
     private final boolean mayHaveTakenEffect;
 
-    /** A failure of kind {@link Kind#OTHER}. The arguments are as in {@link LockStoreException}. */
-    public StoreFailure(String what, String advice, boolean mayHaveTakenEffect, @Nullable Throwable cause) {
-        this(Kind.OTHER, what, advice, mayHaveTakenEffect, cause);
+    /** A failure of kind {@link Kind#OTHER}. The texts are as in {@link LockStoreException}. */
+    public StoreFailure(String what, String advice, Effect effect) {
+        this(what, advice, effect, null);
     }
 
-    public StoreFailure(Kind kind, String what, String advice, boolean mayHaveTakenEffect, @Nullable Throwable cause) {
+    public StoreFailure(String what, String advice, Effect effect, @Nullable Throwable cause) {
+        this(Kind.OTHER, what, advice, effect, cause);
+    }
+
+    public StoreFailure(Kind kind, String what, String advice, Effect effect) {
+        this(kind, what, advice, effect, null);
+    }
+
+    public StoreFailure(Kind kind, String what, String advice, Effect effect, @Nullable Throwable cause) {
         super(what, cause);
         this.kind = kind;
         this.advice = advice;
-        this.mayHaveTakenEffect = mayHaveTakenEffect;
+        mayHaveTakenEffect = effect == Effect.POSSIBLE;
     }
 
-    public static StoreFailure unavailable(
-            String what, String advice, boolean mayHaveTakenEffect, @Nullable Throwable cause) {
-        return new StoreFailure(Kind.UNAVAILABLE, what, advice, mayHaveTakenEffect, cause);
+    public static StoreFailure unavailable(String what, String advice, Effect effect) {
+        return unavailable(what, advice, effect, null);
     }
 
-    public static StoreFailure temporary(
-            String what, String advice, boolean mayHaveTakenEffect, @Nullable Throwable cause) {
-        return new StoreFailure(Kind.TEMPORARY, what, advice, mayHaveTakenEffect, cause);
+    public static StoreFailure unavailable(String what, String advice, Effect effect, @Nullable Throwable cause) {
+        return new StoreFailure(Kind.UNAVAILABLE, what, advice, effect, cause);
+    }
+
+    public static StoreFailure temporary(String what, String advice, Effect effect) {
+        return temporary(what, advice, effect, null);
+    }
+
+    public static StoreFailure temporary(String what, String advice, Effect effect, @Nullable Throwable cause) {
+        return new StoreFailure(Kind.TEMPORARY, what, advice, effect, cause);
     }
 
     public static StoreFailure closed() {
-        return new StoreFailure("this store client was closed", "open a new client", false, null);
+        return new StoreFailure("this store client was closed", "open a new client", Effect.NONE);
     }
 
     /** An acquire for an owner whose release came first. */
     public static StoreFailure alreadyReleased() {
-        return new StoreFailure("this owner was already released", "use a new claim for each attempt", false, null);
+        return new StoreFailure("this owner was already released", "use a new claim for each attempt", Effect.NONE);
     }
 
     public Kind kind() {
@@ -89,13 +103,13 @@ public class StoreFailure extends Exception {
     /** Adds the possible effect of an earlier request in the same call. */
     public StoreFailure orEffect(boolean earlierEffect) {
         return earlierEffect && !mayHaveTakenEffect
-                ? new StoreFailure(kind, String.valueOf(getMessage()), advice, true, getCause())
+                ? new StoreFailure(kind, String.valueOf(getMessage()), advice, Effect.POSSIBLE, getCause())
                 : this;
     }
 
     /** Returns this failure for an operation that leaves nothing to undo. */
     public StoreFailure withoutEffect() {
-        return new StoreFailure(kind, String.valueOf(getMessage()), advice, false, this);
+        return new StoreFailure(kind, String.valueOf(getMessage()), advice, Effect.NONE, this);
     }
 
     /** The cause and the remedy in one line. */

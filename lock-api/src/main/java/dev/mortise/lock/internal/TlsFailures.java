@@ -106,6 +106,10 @@ public record TlsFailures(boolean hasIdentity, String howToDisable) {
                 && (find(cause, GeneralSecurityException.class) != null
                         || rootMessage(cause).contains("fatal alert"));
         return new StoreFailure(
-                rejected ? StoreFailure.Kind.CERTIFICATE : StoreFailure.Kind.HANDSHAKE, what, advice, false, cause);
+                rejected ? StoreFailure.Kind.CERTIFICATE : StoreFailure.Kind.HANDSHAKE,
+                what,
+                advice,
+                Effect.NONE,
+                cause);
     }
 }

@@ -37,7 +37,7 @@ class CombinerTest {
         batches.add(requests);
         responses.acquire();
         if (requests.contains("lost")) {
-            throw StoreFailure.unavailable("no response", "retry", true, null);
+            throw StoreFailure.unavailable("no response", "retry", Effect.POSSIBLE);
         }
         if (requests.contains("bug")) {
             throw new AssertionError();

@@ -6,6 +6,7 @@ import dev.mortise.lock.etcd.internal.transport.Ops;
 import dev.mortise.lock.etcd.internal.transport.Requests;
 import dev.mortise.lock.internal.AcquireLimit;
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
@@ -61,7 +62,7 @@ final class Acquisition {
                     return attempt;
                 }
             }
-            throw Failures.timeout(requests.transport().server(), true, null);
+            throw Failures.timeout(requests.transport().server(), Effect.POSSIBLE);
         } catch (StoreFailure e) {
             throw (claims.isClosed() ? StoreFailure.closed() : e)
                     .orEffect(e.mayHaveTakenEffect() || claims.get(claim) != null)

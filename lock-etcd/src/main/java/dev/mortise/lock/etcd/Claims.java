@@ -7,6 +7,7 @@ import dev.mortise.lock.etcd.internal.transport.Requests;
 import dev.mortise.lock.etcd.internal.transport.Transport.Result;
 import dev.mortise.lock.etcd.internal.transport.Transport.Ttl;
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Claim;
 import io.etcd.jetcd.api.RequestOp;
@@ -73,7 +74,7 @@ final class Claims {
         if (states.putIfAbsent(state.key(), state) != null) {
             lease.freeKey();
             throw new StoreFailure(
-                    "an acquire of this owner is in progress", "use a new claim for each attempt", true, null);
+                    "an acquire of this owner is in progress", "use a new claim for each attempt", Effect.POSSIBLE);
         }
         if (closed) {
             forget(state);

@@ -6,6 +6,7 @@ import dev.mortise.lock.etcd.internal.transport.Ops;
 import dev.mortise.lock.etcd.internal.transport.Requests;
 import dev.mortise.lock.etcd.internal.transport.Transport.Result;
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
@@ -75,7 +76,7 @@ final class Handover {
     }
 
     private static StoreFailure ended() {
-        return new StoreFailure("the lease has ended", "acquire the lock again", false, null);
+        return new StoreFailure("the lease has ended", "acquire the lock again", Effect.NONE);
     }
 
     Optional<Grant> adopt(Grant held, Claim heir) {

@@ -3,6 +3,7 @@ package dev.mortise.lock.etcd;
 import dev.mortise.lock.etcd.internal.transport.Failures;
 import dev.mortise.lock.etcd.internal.transport.Requests;
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -115,7 +116,7 @@ final class LeasePool {
     /** Runs the request, or waits for the thread that is already running it. The caller then rechecks its condition. */
     private void once(Object key, Deadline limit, Request request) throws StoreFailure, InterruptedException {
         if (limit.isOver()) {
-            throw Failures.timeout(requests.transport().server(), false, null);
+            throw Failures.timeout(requests.transport().server(), Effect.NONE);
         }
         CountDownLatch own = new CountDownLatch(1);
         CountDownLatch other = inProgress.putIfAbsent(key, own);

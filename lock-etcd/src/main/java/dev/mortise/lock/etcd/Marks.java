@@ -6,6 +6,7 @@ import dev.mortise.lock.etcd.internal.transport.Ops;
 import dev.mortise.lock.etcd.internal.transport.Requests;
 import dev.mortise.lock.etcd.internal.transport.Transport.Result;
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Claim;
 import io.etcd.jetcd.api.TxnRequest;
@@ -46,8 +47,7 @@ final class Marks {
                     throw StoreFailure.temporary(
                             "a request had no response, and another client has changed the mark since",
                             "read the mark before you retry",
-                            true,
-                            null);
+                            Effect.POSSIBLE);
                 }
                 Call<Result> call = requests.txn(TxnRequest.newBuilder()
                         .addCompare(

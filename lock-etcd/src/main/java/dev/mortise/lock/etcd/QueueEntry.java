@@ -6,6 +6,7 @@ import dev.mortise.lock.etcd.internal.transport.Ops;
 import dev.mortise.lock.etcd.internal.transport.Requests;
 import dev.mortise.lock.etcd.internal.transport.Transport.Result;
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Attempt;
 import io.etcd.jetcd.api.RangeRequest;
@@ -103,7 +104,7 @@ final class QueueEntry {
         if (key.get(0).lease() != state.lease().id()) {
             claims.forget(state);
             throw new StoreFailure(
-                    "another client has a claim with this owner", "use a new claim for each attempt", false, null);
+                    "another client has a claim with this owner", "use a new claim for each attempt", Effect.NONE);
         }
         state.seen(key.get(0).created(), sent);
         return read(limit);
@@ -141,7 +142,7 @@ final class QueueEntry {
         claims.startTimerIfDue(state, limit.part(limit.left() / 2));
         while (settings.now() - state.since() > state.lease().nanos() / 2) {
             if (limit.isOver()) {
-                throw Failures.timeout(requests.transport().server(), true, null);
+                throw Failures.timeout(requests.transport().server(), Effect.POSSIBLE);
             }
             if (read(limit) == null) {
                 return null;

@@ -5,6 +5,7 @@ import dev.mortise.lock.etcd.internal.transport.Ops;
 import dev.mortise.lock.etcd.internal.transport.Requests;
 import dev.mortise.lock.etcd.internal.transport.Transport.Result;
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
@@ -113,7 +114,7 @@ final class Release {
         }
         if (repeated) {
             throw StoreFailure.temporary(
-                    "an earlier request got no response and may have released the lock", "retry", true, null);
+                    "an earlier request got no response and may have released the lock", "retry", Effect.POSSIBLE);
         }
         return false;
     }

@@ -9,6 +9,7 @@ import dev.mortise.lock.etcd.internal.transport.Requests;
 import dev.mortise.lock.etcd.internal.transport.Transport.Result;
 import dev.mortise.lock.etcd.internal.transport.Transport.Ttl;
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Renewal;
@@ -85,7 +86,7 @@ final class RenewalBatch {
             throw new IllegalStateException(e);
         }
         if (live.isEmpty() && ended.isEmpty() && !grants.isEmpty()) {
-            throw (failure == null ? Failures.timeout(requests.transport().server(), true, null) : failure)
+            throw (failure == null ? Failures.timeout(requests.transport().server(), Effect.POSSIBLE) : failure)
                     .orEffect(true)
                     .toException(requests.shown(), tried);
         }

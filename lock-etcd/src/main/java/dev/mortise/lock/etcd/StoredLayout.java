@@ -2,6 +2,7 @@ package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.etcd.internal.transport.Entry;
 import dev.mortise.lock.etcd.internal.transport.KeyRange;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.internal.NameEncoding;
 import dev.mortise.lock.internal.StoreFailure;
@@ -157,8 +158,7 @@ final class StoredLayout implements KeyRange {
                         + dev.mortise.lock.spi.Claim.printable(
                                 value.length() > 20 ? value.substring(0, 20) + "..." : value),
                 "use the same version of Mortise in all clients of this store, or choose another prefix",
-                false,
-                null);
+                Effect.NONE);
     }
 
     /** The name, for messages. */

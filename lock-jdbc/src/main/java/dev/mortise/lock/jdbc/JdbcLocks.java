@@ -186,7 +186,7 @@ public final class JdbcLocks {
                                 source.store(),
                                 "open: unsupported database: " + source.product(),
                                 "use a DataSource for PostgreSQL, MariaDB, MySQL or H2",
-                                false,
+                                /* mayHaveTakenEffect= */ false,
                                 null);
                 },
                 context,

@@ -114,7 +114,7 @@ final class CombiningBackend extends MongoBackend {
                     toString(),
                     "release " + claim + ": cannot tell whether the claim was still live",
                     "retry",
-                    true,
+                    /* mayHaveTakenEffect= */ true,
                     null);
         }
         return result == Release.ENDED_A_LIVE_CLAIM;

@@ -26,7 +26,7 @@ final class Driver {
                     "open: the MongoDB driver is too old to limit the time of a call",
                     "use version 5.2 or later of org.mongodb:mongodb-driver-sync, mongodb-driver-core and bson;"
                             + " a framework's BOM may select an older one",
-                    false,
+                    /* mayHaveTakenEffect= */ false,
                     null);
         }
     }

@@ -105,7 +105,7 @@ class MongoBackend implements LockBackend {
                     toString(),
                     "acquire " + claim + ": timed out behind others",
                     "look for a slow server",
-                    true, // An earlier request for this claim may have taken the lock.
+                    /* mayHaveTakenEffect= */ true, // An earlier request for this claim may have taken the lock.
                     null);
         }
         try {

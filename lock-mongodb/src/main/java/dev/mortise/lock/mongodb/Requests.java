@@ -115,7 +115,7 @@ final class Requests {
                     store,
                     operation + ": the driver cannot load " + e.getMessage(),
                     "check the class path: " + Driver.COMPRESSORS,
-                    true,
+                    /* mayHaveTakenEffect= */ true,
                     e);
         } catch (MongoException | IllegalStateException e) { // The second reports a closed client.
             throw failure(operation + ": " + brief(e), database, e);
@@ -140,7 +140,8 @@ final class Requests {
     }
 
     private LockStoreException closed(String operation) {
-        return LockStoreException.permanentFailure(store, operation + ": closed", "open a new client", false, null);
+        return LockStoreException.permanentFailure(
+                store, operation + ": closed", "open a new client", /* mayHaveTakenEffect= */ false, null);
     }
 
     /** Any failure may follow an attempt that took effect, because the driver retries writes. */
@@ -149,17 +150,22 @@ final class Requests {
         boolean refused = e instanceof MongoSecurityException ? !isOutage(e.getCause()) : code == UNAUTHORIZED;
         if (refused && !client.hasNewerLogin(database)) {
             return LockStoreException.permanentFailure(
-                    store, tried, "check the login, its authSource, and that it has the role readWrite", true, e);
+                    store,
+                    tried,
+                    "check the login, its authSource, and that it has the role readWrite",
+                    /* mayHaveTakenEffect= */ true,
+                    e);
         }
         if (e instanceof MongoServerException
                 && !(e instanceof MongoWriteConcernException || code == UNAUTHORIZED || TRANSIENT.contains(code))) {
-            return LockStoreException.permanentFailure(store, tried, "see the server's log", true, e);
+            return LockStoreException.permanentFailure(
+                    store, tried, "see the server's log", /* mayHaveTakenEffect= */ true, e);
         }
         return LockStoreException.transientFailure(
                 store,
                 tried,
                 "check the address, replicaSet and call-timeout, and that a majority of the members runs",
-                true,
+                /* mayHaveTakenEffect= */ true,
                 e);
     }
 

@@ -88,7 +88,8 @@ final class Setup {
 
     private void require(boolean condition, String problem, String remedy) {
         if (!condition) {
-            throw LockStoreException.permanentFailure(requests.toString(), "open: " + problem, remedy, false, null);
+            throw LockStoreException.permanentFailure(
+                    requests.toString(), "open: " + problem, remedy, /* mayHaveTakenEffect= */ false, null);
         }
     }
 }

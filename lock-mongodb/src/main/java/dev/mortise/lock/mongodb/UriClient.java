@@ -74,7 +74,11 @@ final class UriClient implements Requests.Client {
         } catch (MongoException e) {
             // When the client is replaced, this fails a call whose first attempt may have taken effect.
             throw LockStoreException.transientFailure(
-                    uri.toString(), "open: " + Requests.brief(e), "check the host's DNS records", true, e);
+                    uri.toString(),
+                    "open: " + Requests.brief(e),
+                    "check the host's DNS records",
+                    /* mayHaveTakenEffect= */ true,
+                    e);
         }
     }
 

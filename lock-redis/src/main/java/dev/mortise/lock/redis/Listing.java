@@ -1,6 +1,7 @@
 package dev.mortise.lock.redis;
 
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redis.internal.connection.Connections;
 import dev.mortise.lock.redis.internal.connection.Replies;
@@ -80,7 +81,7 @@ final class Listing {
         return call(slot, (connection, wait) -> {
             if (previous != null && !previous.server().equals(connection.server)) {
                 // A cursor has no meaning on another server.
-                throw StoreFailure.temporary("the master changed during the scan", "try again", false, null);
+                throw StoreFailure.temporary("the master changed during the scan", "try again", Effect.NONE);
             }
             List<?> reply = (List<?>) connection.exchange(wait, request);
             List<String> names = new ArrayList<>();

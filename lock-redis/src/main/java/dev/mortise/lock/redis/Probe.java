@@ -1,6 +1,7 @@
 package dev.mortise.lock.redis;
 
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.Versions;
 import dev.mortise.lock.redis.internal.connection.Connections;
@@ -107,8 +108,7 @@ final class Probe {
                 throw new StoreFailure(
                         connection.server + " does not allow TIME in scripts (" + error.getMessage() + ")",
                         Failures.ALLOW_COMMAND,
-                        false,
-                        null);
+                        Effect.NONE);
             }
         }
     }
@@ -184,8 +184,7 @@ final class Probe {
             throw new StoreFailure(
                     server + " is a replica of " + facts.get("master_host") + ":" + facts.get("master_port"),
                     "use the address of the master, or redis+sentinel://",
-                    false,
-                    null);
+                    Effect.NONE);
         }
     }
 
@@ -194,8 +193,7 @@ final class Probe {
             throw new StoreFailure(
                     server + " belongs to a Cluster and serves only some of the lock names",
                     "use redis+cluster://",
-                    false,
-                    null);
+                    Effect.NONE);
         }
     }
 
@@ -207,7 +205,7 @@ final class Probe {
         String version = facts.getOrDefault("redis_version", "");
         if (Versions.isBefore(version, 6, 2)) {
             throw new StoreFailure(
-                    server + " has unsupported version " + version, "use Redis 6.2 or later, or Valkey", false, null);
+                    server + " has unsupported version " + version, "use Redis 6.2 or later, or Valkey", Effect.NONE);
         }
     }
 
@@ -228,8 +226,7 @@ final class Probe {
             throw new StoreFailure(
                     server + " has " + connected + " replicas, fewer than the " + replicas + " required",
                     "add replicas, or lower the option replicas",
-                    false,
-                    null);
+                    Effect.NONE);
         }
     }
 

@@ -2,6 +2,7 @@ package dev.mortise.lock.redis;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redis.internal.connection.Pipelines;
 import dev.mortise.lock.redis.internal.connection.Replies;
@@ -56,7 +57,7 @@ final class Release {
                     .value();
             if (!(response instanceof Long || response instanceof byte[])) {
                 throw new StoreFailure(
-                        "invalid response", "check that the address is that of a Redis server", true, null);
+                        "invalid response", "check that the address is that of a Redis server", Effect.POSSIBLE);
             }
         } catch (StoreFailure e) {
             throw e.toException(settings.store(), "release " + keys);

@@ -1,6 +1,7 @@
 package dev.mortise.lock.redis;
 
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redis.internal.connection.BackgroundTasks;
 import dev.mortise.lock.redis.internal.connection.Connections;
@@ -118,7 +119,7 @@ final class RenewalBatch {
         } catch (StoreFailure e) {
             results.failed(e);
         } catch (InterruptedException | RuntimeException e) {
-            results.failed(new StoreFailure(e.toString(), "see the cause of this exception", true, e));
+            results.failed(new StoreFailure(e.toString(), "see the cause of this exception", Effect.POSSIBLE, e));
         }
         return Map.of();
     }
@@ -217,7 +218,8 @@ final class RenewalBatch {
             if (live.isEmpty() && ended.isEmpty() && asked > 0) {
                 throw failure != null
                         ? failure
-                        : StoreFailure.temporary("no answer in time", "check that the servers respond", true, null);
+                        : StoreFailure.temporary(
+                                "no answer in time", "check that the servers respond", Effect.POSSIBLE);
             }
             return Renewal.of(List.copyOf(live.values()), List.copyOf(ended.values()));
         }

@@ -1,6 +1,7 @@
 package dev.mortise.lock.redis;
 
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redis.internal.connection.Failures;
 import dev.mortise.lock.redis.internal.connection.TimedConnection;
@@ -63,7 +64,7 @@ final class Replicas {
                 error == null
                         ? "check why the replicas lag or are unavailable, or lower the option replicas"
                         : "allow the user to run WAIT, or remove the option replicas",
-                !undone,
+                Effect.possibleIf(!undone),
                 error);
     }
 
@@ -79,8 +80,7 @@ final class Replicas {
         throw StoreFailure.temporary(
                 "fewer than " + settings.replicas() + " replicas acknowledged the mark in time",
                 "check why the replicas lag or are unavailable, or lower the option replicas",
-                true,
-                null);
+                Effect.POSSIBLE);
     }
 
     /**

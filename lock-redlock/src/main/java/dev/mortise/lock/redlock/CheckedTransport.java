@@ -1,5 +1,6 @@
 package dev.mortise.lock.redlock;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.redlock.internal.protocol.Failures;
 import dev.mortise.lock.redlock.internal.protocol.Node.RequestFailure;
 import java.util.List;
@@ -47,7 +48,7 @@ final class CheckedTransport implements Transport {
             }
             return check(run).handle((unused, failure) -> {
                 if (!run.equals(approved)) {
-                    throw new CompletionException(new RequestFailure(Failures.why(failure), true, null));
+                    throw new CompletionException(new RequestFailure(Failures.why(failure), Effect.POSSIBLE));
                 }
                 return response;
             });
@@ -75,7 +76,7 @@ final class CheckedTransport implements Transport {
             if (response.size() == 3 && call.equals(response.get(0))) {
                 String problem = requirements.problem(name(), String.valueOf(response.get(2)));
                 if (problem != null) {
-                    throw new CompletionException(new RequestFailure(Failures.UNSUITABLE + problem, false, null));
+                    throw new CompletionException(new RequestFailure(Failures.UNSUITABLE + problem, Effect.NONE));
                 }
                 approved = String.valueOf(response.get(1));
             }

@@ -1,5 +1,6 @@
 package dev.mortise.lock.redlock;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.redlock.internal.protocol.Failures;
 import dev.mortise.lock.redlock.internal.protocol.Node.RequestFailure;
 import java.util.List;
@@ -60,7 +61,7 @@ final class ClientTransport implements Transport {
             Script script, boolean whole, List<String> keys, List<String> arguments) {
         CompletableFuture<List<Object>> result = new CompletableFuture<>();
         if (client.isShutdown()) {
-            result.completeExceptionally(new RequestFailure("the Redisson client is shut down", false, null));
+            result.completeExceptionally(new RequestFailure("the Redisson client is shut down", Effect.NONE));
             return result;
         }
         List<Object> names = List.copyOf(keys);
@@ -79,11 +80,12 @@ final class ClientTransport implements Transport {
                             result.completeExceptionally(new NoScript());
                         } else {
                             result.completeExceptionally(new RequestFailure(
-                                    failure == null ? "empty response" : ServerConnection.reason(failure), true, null));
+                                    failure == null ? "empty response" : ServerConnection.reason(failure),
+                                    Effect.POSSIBLE));
                         }
                     });
         } catch (RuntimeException e) {
-            result.completeExceptionally(new RequestFailure(ServerConnection.reason(e), true, null));
+            result.completeExceptionally(new RequestFailure(ServerConnection.reason(e), Effect.POSSIBLE));
         }
         return result;
     }

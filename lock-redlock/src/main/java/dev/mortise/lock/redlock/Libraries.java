@@ -31,7 +31,7 @@ final class Libraries {
                 "Redlock",
                 "open: " + what,
                 "use Redisson 3.52 or 4, and one version of Netty 4.1 or 4.2 for all its modules",
-                false,
+                /* mayHaveTakenEffect= */ false,
                 cause);
     }
 }

@@ -279,7 +279,7 @@ final class Opening {
     }
 
     private LockStoreException refuse(String what, String advice) {
-        return new LockStoreException(store, what, advice, false, null);
+        return new LockStoreException(store, what, advice, /* mayHaveTakenEffect= */ false, null);
     }
 
     private <T> T await(String tried, CompletableFuture<T> future, long millis) {

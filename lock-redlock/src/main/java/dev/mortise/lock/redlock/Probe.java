@@ -2,6 +2,7 @@ package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.Retries;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Failures;
@@ -50,7 +51,8 @@ final class Probe {
             throw e.toException(store, tried);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            throw new LockStoreException(store, tried + ": interrupted", "try again", false, null);
+            throw new LockStoreException(
+                    store, tried + ": interrupted", "try again", /* mayHaveTakenEffect= */ false, null);
         }
     }
 
@@ -81,7 +83,7 @@ final class Probe {
         for (int i = 0; i < nodes.size(); i++) {
             String why = results.get(i).getNow("no response yet");
             if (why.startsWith(Failures.TWIN)) {
-                throw new StoreFailure(nodes.get(i).name() + " " + why, "correct the address list", false, null);
+                throw new StoreFailure(nodes.get(i).name() + " " + why, "correct the address list", Effect.NONE);
             }
             if (why.isEmpty()) {
                 passed++;
@@ -94,8 +96,7 @@ final class Probe {
                     Failures.isPermanent(problems.toString()) ? StoreFailure.Kind.OTHER : StoreFailure.Kind.UNAVAILABLE,
                     passed + " of " + nodes.size() + " servers answered, no majority (" + problems + ")",
                     "check that the servers run and can be reached, and that user and password are correct",
-                    false,
-                    null);
+                    Effect.NONE);
         }
         if (passed < nodes.size()) {
             log.accept("continuing without a minority of the servers (" + problems + ")");

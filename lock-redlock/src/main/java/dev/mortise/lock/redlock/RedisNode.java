@@ -1,5 +1,6 @@
 package dev.mortise.lock.redlock;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.redlock.internal.protocol.Failures;
 import dev.mortise.lock.redlock.internal.protocol.Node;
 import dev.mortise.lock.redlock.internal.protocol.TokenSource;
@@ -116,7 +117,8 @@ final class RedisNode implements Node {
                     return some;
                 }
                 if (some.generation() != generation) {
-                    throw new CompletionException(new RequestFailure("its generation changed meanwhile", true, null));
+                    throw new CompletionException(
+                            new RequestFailure("its generation changed meanwhile", Effect.POSSIBLE));
                 }
                 live.addAll(some.live());
             }
@@ -295,18 +297,18 @@ final class RedisNode implements Node {
                         read(answer, arguments.get(0), reader, result);
                     } else if (failure != null && Failures.cause(failure) instanceof Transport.NoScript) {
                         if (whole) {
-                            result.completeExceptionally(new RequestFailure("does not accept scripts", false, null));
+                            result.completeExceptionally(new RequestFailure("does not accept scripts", Effect.NONE));
                         } else if (!wanted.still()) {
                             loadScript(script, keys, arguments);
                             result.completeExceptionally(new RequestFailure(
-                                    "did not have the script cached; the request is not retried", false, null));
+                                    "did not have the script cached; the request is not retried", Effect.NONE));
                         } else {
                             send(script, true, keys, arguments, wanted, reader, result);
                         }
                     } else {
                         result.completeExceptionally(
                                 failure == null
-                                        ? new RequestFailure("empty response", true, null)
+                                        ? new RequestFailure("empty response", Effect.POSSIBLE)
                                         : Failures.cause(failure));
                     }
                 });
@@ -333,7 +335,7 @@ final class RedisNode implements Node {
             if (!text(answer, 0).equals(call)) {
                 transport.distrust("received a response to a different request");
                 result.completeExceptionally(
-                        new RequestFailure("its responses did not match the requests", true, null));
+                        new RequestFailure("its responses did not match the requests", Effect.POSSIBLE));
                 return;
             }
             String its = text(answer, 1);
@@ -341,13 +343,13 @@ final class RedisNode implements Node {
                 Optional<RedisNode> twin = twins.claim(this, its);
                 if (twin.isPresent()) {
                     result.completeExceptionally(new RequestFailure(
-                            Failures.TWIN + twin.get().name() + "; list independent servers", true, null));
+                            Failures.TWIN + twin.get().name() + "; list independent servers", Effect.POSSIBLE));
                     return;
                 }
             }
             result.complete(reader.apply(answer));
         } catch (RuntimeException e) {
-            result.completeExceptionally(new RequestFailure("invalid response: " + e, true, null));
+            result.completeExceptionally(new RequestFailure("invalid response: " + e, Effect.POSSIBLE));
         }
     }
 

@@ -197,7 +197,11 @@ final class RedlockBackend implements LockBackend {
         } catch (TimeoutException e) {
             acquisition.abandon();
             throw new LockStoreException(
-                    store, tried + ": no decision in time", "find out why this client is slow", true, e);
+                    store,
+                    tried + ": no decision in time",
+                    "find out why this client is slow",
+                    /* mayHaveTakenEffect= */ true,
+                    e);
         } catch (ExecutionException e) {
             throw failure(tried, e);
         }
@@ -349,7 +353,7 @@ final class RedlockBackend implements LockBackend {
                         store,
                         tried + ": no decision in time",
                         "find out why this client is slow",
-                        true,
+                        /* mayHaveTakenEffect= */ true,
                         new TimeoutException());
             }
             return result;
@@ -368,7 +372,8 @@ final class RedlockBackend implements LockBackend {
         if (cause instanceof StoreFailure unavailable) {
             return unavailable.toException(store, tried);
         }
-        return LockStoreException.permanentFailure(store, tried + ": " + cause, "report this as a defect", true, cause);
+        return LockStoreException.permanentFailure(
+                store, tried + ": " + cause, "report this as a defect", /* mayHaveTakenEffect= */ true, cause);
     }
 
     private void requireOpen(String tried) {

@@ -1,6 +1,7 @@
 package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.internal.Backoff;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.TlsFailures;
 import dev.mortise.lock.redlock.internal.protocol.Failures;
@@ -176,7 +177,7 @@ final class ServerConnection implements Transport {
      */
     private Runnable queue(Queued call) {
         if (!opening && (closed || System.nanoTime() - retryAt < 0)) {
-            RequestFailure error = new RequestFailure(closed ? CLOSED : failure, false, null);
+            RequestFailure error = new RequestFailure(closed ? CLOSED : failure, Effect.NONE);
             return () -> call.response.completeExceptionally(error);
         }
         queue.add(call);
@@ -239,7 +240,7 @@ final class ServerConnection implements Transport {
                     // Redisson also never fails a command that was sent before the connection broke.
                     connection.getChannel().closeFuture().addListener(f -> {
                         created.end("the connection broke");
-                        broken.completeExceptionally(new RequestFailure("the connection broke", false, null));
+                        broken.completeExceptionally(new RequestFailure("the connection broke", Effect.NONE));
                     });
                     CompletableFuture<?> ping = connection
                             .async(nanos / 1_000_000, StringCodec.INSTANCE, RedisCommands.PING)
@@ -313,7 +314,7 @@ final class ServerConnection implements Transport {
             queue.clear();
         }
         for (Queued call : refused) {
-            call.response.completeExceptionally(new RequestFailure(why, false, null));
+            call.response.completeExceptionally(new RequestFailure(why, Effect.NONE));
         }
     }
 
@@ -342,22 +343,22 @@ final class ServerConnection implements Transport {
                     call.completeExceptionally(new NoScript());
                 } else {
                     call.completeExceptionally(new RequestFailure(
-                            error == null ? "empty response" : reason(error), mayHaveRun(error), null));
+                            error == null ? "empty response" : reason(error), Effect.possibleIf(mayHaveRun(error))));
                 }
             });
             if (ended.get()) {
-                response.completeExceptionally(new RequestFailure("the connection broke", false, null));
+                response.completeExceptionally(new RequestFailure("the connection broke", Effect.NONE));
                 return call;
             }
             try {
                 // Netty would write at once from its own thread, ahead of what other threads have queued.
                 connection.getChannel().eventLoop().execute(() -> write(command, words, response));
             } catch (RejectedExecutionException e) {
-                response.completeExceptionally(new RequestFailure(CLOSED, false, null));
+                response.completeExceptionally(new RequestFailure(CLOSED, Effect.NONE));
             }
             if (ended.get()) {
                 // The session may have ended before this request was added to the pending ones.
-                response.completeExceptionally(new RequestFailure("the connection broke", true, null));
+                response.completeExceptionally(new RequestFailure("the connection broke", Effect.POSSIBLE));
             }
             watch(timeout);
             return call;
@@ -369,7 +370,7 @@ final class ServerConnection implements Transport {
                     .send(new CommandData<>(response, StringCodec.INSTANCE, command, words))
                     .addListener(written -> {
                         if (!written.isSuccess()) {
-                            response.completeExceptionally(new RequestFailure("the connection broke", true, null));
+                            response.completeExceptionally(new RequestFailure("the connection broke", Effect.POSSIBLE));
                         }
                     });
         }
@@ -417,7 +418,7 @@ final class ServerConnection implements Transport {
                 }
             }
             for (Waiting call : new ArrayList<>(waiting)) {
-                call.completeExceptionally(new RequestFailure(why, true, null));
+                call.completeExceptionally(new RequestFailure(why, Effect.POSSIBLE));
             }
             waiting.clear();
             again.run();

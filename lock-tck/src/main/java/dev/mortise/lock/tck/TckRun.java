@@ -260,7 +260,8 @@ public final class TckRun {
         } catch (InterruptedException | RuntimeException e) {
             throw e;
         } catch (Exception e) {
-            throw new LockStoreException(uri, "connect: " + e, "check the lock and its adapter", false, e);
+            throw new LockStoreException(
+                    uri, "connect: " + e, "check the lock and its adapter", /* mayHaveTakenEffect= */ false, e);
         }
     }
 

@@ -1,6 +1,7 @@
 package dev.mortise.lock.zookeeper;
 
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.zookeeper.internal.connection.Failures;
@@ -122,8 +123,7 @@ final class Advance {
             throw new StoreFailure(
                     path + " does not hold a mark of the format '" + StoredLayout.FORMAT + "'",
                     "delete the node, or choose another path",
-                    false,
-                    null);
+                    Effect.NONE);
         }
         return matcher;
     }

@@ -1,5 +1,6 @@
 package dev.mortise.lock.zookeeper;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Claim;
@@ -114,7 +115,7 @@ final class ClaimState {
     synchronized void resumeAcquire() throws StoreFailure {
         if (busy) {
             throw new StoreFailure(
-                    "an acquire of this owner is in progress", "use a new claim for each attempt", true, null);
+                    "an acquire of this owner is in progress", "use a new claim for each attempt", Effect.POSSIBLE);
         }
         requireNotOver();
         busy = true;

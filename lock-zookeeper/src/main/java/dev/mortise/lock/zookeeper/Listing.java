@@ -1,6 +1,7 @@
 package dev.mortise.lock.zookeeper;
 
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.zookeeper.internal.connection.Connector;
@@ -77,8 +78,7 @@ final class Listing {
             throw StoreFailure.temporary(
                     "the connection broke while the children of " + root + " were read",
                     "try again; if there are tens of thousands of names, raise -Djute.maxbuffer for this client",
-                    false,
-                    null);
+                    Effect.NONE);
         }
         return checked(reply, root).children().stream()
                 .flatMap(node -> StoredLayout.nameOfContainer(node).stream())

@@ -64,10 +64,11 @@ final class Probe {
         } catch (StoreFailure e) {
             throw e.withoutEffect().toException(store, "open");
         } catch (IOException e) {
-            throw new LockStoreException(store, "open: " + e.getMessage(), "check the address", false, e);
+            throw new LockStoreException(
+                    store, "open: " + e.getMessage(), "check the address", /* mayHaveTakenEffect= */ false, e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            throw new LockStoreException(store, "open: interrupted", "try again", false, e);
+            throw new LockStoreException(store, "open: interrupted", "try again", /* mayHaveTakenEffect= */ false, e);
         }
     }
 

@@ -1,6 +1,7 @@
 package dev.mortise.lock.zookeeper;
 
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.zookeeper.internal.connection.Failures;
@@ -38,8 +39,7 @@ final class RootNode {
                             paths.root() + " has the format '" + Claim.printable(cut(found))
                                     + "', but this client supports '" + StoredLayout.FORMAT + "' only",
                             "use the same version of Mortise in all clients of this store, or choose another path",
-                            false,
-                            null);
+                            Effect.NONE);
                 }
                 return root;
             }

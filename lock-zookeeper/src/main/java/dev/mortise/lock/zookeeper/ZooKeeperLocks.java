@@ -69,7 +69,7 @@ public final class ZooKeeperLocks {
                     "ZooKeeper by the application's Curator client",
                     "open: the client has no connection: " + e.getMessage(),
                     "check that the servers run and can be reached",
-                    false,
+                    /* mayHaveTakenEffect= */ false,
                     e);
         }
         return ZooKeeperBackend.open(

@@ -46,7 +46,7 @@ final class Detachment {
                     context.store(),
                     "the hand-over of '" + Claim.printable(grant.name()) + "' failed after its lease had ended",
                     "the lock is being released; acquire it again",
-                    true,
+                    /* mayHaveTakenEffect= */ true,
                     e);
         } catch (RuntimeException e) {
             undo(hold, successor);
@@ -94,7 +94,7 @@ final class Detachment {
                         "the renewal before the hand-over of '"
                                 + Claim.printable(hold.claim().name()) + "' was not confirmed",
                         "the lease is still held; retry",
-                        true,
+                        /* mayHaveTakenEffect= */ true,
                         null);
             }
             return end(hold);

@@ -150,7 +150,7 @@ public final class Engine {
                     context.store(),
                     "release of '" + Claim.printable(hold.claim().name()) + "' failed",
                     "the release is retried until the store acknowledges it or the lease expires",
-                    true,
+                    /* mayHaveTakenEffect= */ true,
                     e.getCause());
         }
     }

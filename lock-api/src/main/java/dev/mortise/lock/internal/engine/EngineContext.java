@@ -266,7 +266,7 @@ public final class EngineContext {
                 store,
                 call + " of '" + Claim.printable(name) + "': " + wrong,
                 "this is a bug in the backend; report it",
-                true,
+                /* mayHaveTakenEffect= */ true,
                 null);
     }
 

@@ -209,7 +209,7 @@ final class HoldTable {
                         context.store(),
                         "the renewal was not confirmed",
                         "check that the store can be reached",
-                        true,
+                        /* mayHaveTakenEffect= */ true,
                         null);
         if (hold.lastFailure() == null) {
             log.renewalFailed(hold, cause);
@@ -340,7 +340,9 @@ final class HoldTable {
     CompletableFuture<Loss> lost(Hold hold, Object handle) {
         context.lock();
         try {
-            return isHeld(hold) || loss(hold).isPresent() ? hold.lossSignal().future(handle) : new CompletableFuture<>();
+            return isHeld(hold) || loss(hold).isPresent()
+                    ? hold.lossSignal().future(handle)
+                    : new CompletableFuture<>();
         } finally {
             context.unlock();
         }

@@ -114,7 +114,7 @@ final class Outages {
                 context.store(),
                 "acquire of '" + Claim.printable(name) + "': no response in time",
                 "check that the store runs and can be reached",
-                false,
+                /* mayHaveTakenEffect= */ false,
                 null);
     }
 }

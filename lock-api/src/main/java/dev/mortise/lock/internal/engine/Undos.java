@@ -131,7 +131,7 @@ final class Undos {
                                 context.store(),
                                 "release of " + undo.claim + " timed out",
                                 "check that the store responds",
-                                true,
+                                /* mayHaveTakenEffect= */ true,
                                 null));
             }
         });

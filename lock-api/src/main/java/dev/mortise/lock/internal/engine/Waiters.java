@@ -226,7 +226,7 @@ final class Waiters {
                     context.store(),
                     "acquire of '" + Claim.printable(waiter.name()) + "' timed out behind this client's other requests",
                     "check that the store responds, or allow more patience; nothing was acquired",
-                    false,
+                    /* mayHaveTakenEffect= */ false,
                     null);
         }
         finish(waiter, Optional.empty(), failure);
@@ -333,7 +333,7 @@ final class Waiters {
                         context.store(),
                         "acquire of '" + Claim.printable(claim.name()) + "' timed out",
                         "check that the store responds; nothing stays acquired",
-                        true,
+                        /* mayHaveTakenEffect= */ true,
                         null));
     }
 
@@ -353,7 +353,8 @@ final class Waiters {
                 outages.responded(waiter.name());
                 Objects.requireNonNull(attempt)
                         .grant()
-                        .ifPresentOrElse(grant -> onGrant(waiter, claim, grant), () -> onRefusal(waiter, claim, attempt));
+                        .ifPresentOrElse(
+                                grant -> onGrant(waiter, claim, grant), () -> onRefusal(waiter, claim, attempt));
             }
         } finally {
             context.unlock();

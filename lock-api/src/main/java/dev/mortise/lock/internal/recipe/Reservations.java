@@ -97,7 +97,11 @@ public final class Reservations {
                     .acquireOrFindHolder(guardOf(id.digest()), options.flagged(Owners.Flag.OPENING))
                     .lease()
                     .orElseThrow(() -> LockStoreException.transientFailure(
-                            context.store(), "the guard of a new reservation was refused", "retry", false, null));
+                            context.store(),
+                            "the guard of a new reservation was refused",
+                            "retry",
+                            /* mayHaveTakenEffect= */ false,
+                            null));
             return engine.<Boolean, E>call(guard, true, unused -> {
                 AtomicBoolean wanted = new AtomicBoolean();
                 Leases leases = derive(held, List.of(guard));
@@ -255,7 +259,11 @@ public final class Reservations {
             Boolean unused = Patience.ofCleanup(context).retryingUninterruptibly(() -> {
                 if (deadline(read(digest, names)).isPresent() || !flush(digest, options)) {
                     throw LockStoreException.transientFailure(
-                            context.store(), "the end of a reservation was not confirmed", "retry", true, null);
+                            context.store(),
+                            "the end of a reservation was not confirmed",
+                            "retry",
+                            /* mayHaveTakenEffect= */ true,
+                            null);
                 }
                 return true;
             });
@@ -319,7 +327,11 @@ public final class Reservations {
                     .get(0);
             if (found.isPresent() && limit.isOver()) {
                 throw LockStoreException.transientFailure(
-                        context.store(), "adopt of '" + Claim.printable(name) + "' timed out", "retry", true, null);
+                        context.store(),
+                        "adopt of '" + Claim.printable(name) + "' timed out",
+                        "retry",
+                        /* mayHaveTakenEffect= */ true,
+                        null);
             }
         }
         return Optional.empty();

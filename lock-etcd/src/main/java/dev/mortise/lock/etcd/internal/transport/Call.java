@@ -2,6 +2,7 @@ package dev.mortise.lock.etcd.internal.transport;
 
 import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import java.util.ArrayList;
 import java.util.List;
@@ -65,7 +66,8 @@ public final class Call<R> {
                         retryOrThrow(done, Failures.unwrap(e), mostFailures);
                     }
                 } else if (limit.isOver()) {
-                    throw Failures.timeout(transport.server(), unanswered || !pending.isEmpty(), lastFailure);
+                    throw Failures.timeout(
+                            transport.server(), Effect.possibleIf(unanswered || !pending.isEmpty()), lastFailure);
                 } else if (nextSend.isOver()) {
                     pending.forEach(silent -> transport.failOver(silent.connection(), true));
                     send();

@@ -1,5 +1,6 @@
 package dev.mortise.lock.etcd.internal.transport;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.atomic.AtomicLong;
@@ -24,12 +25,11 @@ final class ClusterId {
                             + Long.toHexString(expected.get()),
                     "stop that server and add it to the cluster again; if the whole cluster was replaced, restart"
                             + " this client",
-                    false,
-                    null));
+                    Effect.NONE));
         }
     }
 
     static StoreFailure twoClusters(String servers) {
-        return new StoreFailure(servers + " belong to two clusters", "list servers of one cluster only", false, null);
+        return new StoreFailure(servers + " belong to two clusters", "list servers of one cluster only", Effect.NONE);
     }
 }

@@ -1,5 +1,6 @@
 package dev.mortise.lock.etcd.internal.transport;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.TlsFailures;
 import io.grpc.Status;
@@ -30,7 +31,7 @@ public final class Failures {
                     StoreFailure.Kind.TEMPORARY,
                     what,
                     "check that the etcd servers have the same users and synchronised clocks",
-                    false,
+                    Effect.NONE,
                     cause);
         }
     }
@@ -40,7 +41,7 @@ public final class Failures {
         private static final long serialVersionUID = 1;
 
         LeaseGone(@Nullable Throwable cause) {
-            super(StoreFailure.Kind.TEMPORARY, "the lease has ended", "try again", false, cause);
+            super(StoreFailure.Kind.TEMPORARY, "the lease has ended", "try again", Effect.NONE, cause);
         }
     }
 
@@ -49,24 +50,30 @@ public final class Failures {
         private static final long serialVersionUID = 1;
 
         TooLarge(String what, Throwable cause) {
-            super(what, "raise etcd's --max-txn-ops or --max-request-bytes", false, cause);
+            super(what, "raise etcd's --max-txn-ops or --max-request-bytes", Effect.NONE, cause);
         }
     }
 
     private Failures() {}
 
+    public static StoreFailure timeout(String server, Effect effect) {
+        return StoreFailure.unavailable(
+                "no answer in time from " + server,
+                "check that a majority of its servers run and can be reached",
+                effect);
+    }
+
     /** A timeout, with the failure that preceded it, if any. */
-    public static StoreFailure timeout(String server, boolean effect, @Nullable StoreFailure before) {
-        String what = "no answer in time from " + server;
+    static StoreFailure timeout(String server, Effect effect, @Nullable StoreFailure before) {
         if (before == null) {
-            return StoreFailure.unavailable(
-                    what, "check that a majority of its servers run and can be reached", effect, null);
+            return timeout(server, effect);
         }
+        String what = "no answer in time from " + server;
         String previous = String.valueOf(before.getMessage());
         return StoreFailure.unavailable(
                 previous.contains("no answer in time") ? previous : what + "; before that: " + previous,
                 before.advice(),
-                effect || before.mayHaveTakenEffect(),
+                before.mayHaveTakenEffect() ? Effect.POSSIBLE : effect,
                 before.getCause());
     }
 
@@ -75,7 +82,7 @@ public final class Failures {
         Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
         return cause instanceof StoreFailure known
                 ? known
-                : new StoreFailure("unexpected " + cause, "see the cause", true, cause);
+                : new StoreFailure("unexpected " + cause, "see the cause", Effect.POSSIBLE, cause);
     }
 
     /**
@@ -122,7 +129,10 @@ public final class Failures {
         if (Stream.of("not supported for learner", "etcdserver: not capable", "etcdserver: not leader")
                 .anyMatch(lower::contains)) {
             return StoreFailure.unavailable(
-                    server + ": " + description, "list voting members that have finished starting", sent, failure);
+                    server + ": " + description,
+                    "list voting members that have finished starting",
+                    Effect.possibleIf(sent),
+                    failure);
         }
         StoreFailure tls = new TlsFailures(kind == Kind.IDENTITY, "etcd://").diagnose(server, failure);
         if (tls != null) {
@@ -137,7 +147,7 @@ public final class Failures {
                         lower.contains("leader") || lower.contains("etcdserver: request timed out")
                                 ? "check that a majority of its servers run and can reach each other"
                                 : "check that the server runs and can be reached" + hint(kind, root),
-                        sent,
+                        Effect.possibleIf(sent),
                         failure);
             }
             default -> {
@@ -165,11 +175,11 @@ public final class Failures {
 
     /** An error from the access check, which runs before a request is applied. */
     private static StoreFailure rejected(String server, String description, String advice, Throwable failure) {
-        return new StoreFailure(server + ": " + description, advice, false, failure);
+        return new StoreFailure(server + ": " + description, advice, Effect.NONE, failure);
     }
 
     private static StoreFailure failed(String server, String description, String advice, Throwable failure) {
-        return new StoreFailure(server + ": " + description, advice, true, failure);
+        return new StoreFailure(server + ": " + description, advice, Effect.POSSIBLE, failure);
     }
 
     private static String root(Throwable failure, String description) {

@@ -3,6 +3,7 @@ package dev.mortise.lock.etcd.internal.transport;
 import dev.mortise.lock.etcd.internal.transport.Transport.Result;
 import dev.mortise.lock.etcd.internal.transport.Transport.Ttl;
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import io.etcd.jetcd.ByteSequence;
 import io.etcd.jetcd.Client;
@@ -164,7 +165,7 @@ public final class JetcdTransport implements Transport {
             T response = limit.await(future);
             if (response == null) {
                 future.cancel(true);
-                throw Failures.timeout(SHOWN, true, null);
+                throw Failures.timeout(SHOWN, Effect.POSSIBLE);
             }
             return response;
         } catch (ExecutionException e) {

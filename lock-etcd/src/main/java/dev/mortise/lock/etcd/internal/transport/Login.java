@@ -1,6 +1,7 @@
 package dev.mortise.lock.etcd.internal.transport;
 
 import dev.mortise.lock.etcd.internal.transport.Connections.Server;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import io.etcd.jetcd.api.AuthGrpc;
 import io.etcd.jetcd.api.AuthenticateRequest;
@@ -94,7 +95,7 @@ public final class Login {
                 stale.logins.remove(server);
                 login.completeExceptionally(
                         response.isCancelled()
-                                ? Failures.timeout(server.shown(), false, null)
+                                ? Failures.timeout(server.shown(), Effect.NONE)
                                 : Failures.unwrap(failure).withoutEffect());
                 return;
             }

@@ -2,6 +2,7 @@ package dev.mortise.lock.etcd.internal.transport;
 
 import dev.mortise.lock.etcd.internal.transport.Connections.Server;
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.Versions;
 import io.etcd.jetcd.api.MaintenanceGrpc;
@@ -73,7 +74,7 @@ final class Probe {
         List<StoreFailure> unreached = new ArrayList<>();
         responses.forEach((server, response) -> {
             if (!response.isDone()) {
-                unreached.add(Failures.timeout(server.shown(), false, null));
+                unreached.add(Failures.timeout(server.shown(), Effect.NONE));
                 return;
             }
             try {
@@ -117,7 +118,7 @@ final class Probe {
             String version = each.getValue().getVersion();
             if (Versions.isBefore(version, 3, 4)) {
                 throw new StoreFailure(
-                        server + " has unsupported version " + version, "use etcd 3.4 or later", false, null);
+                        server + " has unsupported version " + version, "use etcd 3.4 or later", Effect.NONE);
             }
             if (!cluster.accepts(each.getValue().getHeader().getClusterId())) {
                 throw ClusterId.twoClusters(statuses.keySet().iterator().next().shown() + " and " + server);

@@ -44,7 +44,7 @@ public final class ApplicationSource implements ConnectionSource {
                     "open: " + e.getMessage(),
                     "check that the database runs, and that the DataSource gives connections to any thread, without"
                             + " a current tenant or transaction",
-                    false,
+                    /* mayHaveTakenEffect= */ false,
                     e);
         }
     }

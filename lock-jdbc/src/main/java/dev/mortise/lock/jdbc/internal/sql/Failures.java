@@ -1,6 +1,7 @@
 package dev.mortise.lock.jdbc.internal.sql;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.jdbc.internal.connection.Refusal;
 import dev.mortise.lock.jdbc.internal.connection.SqlErrors;
@@ -21,8 +22,9 @@ public final class Failures {
     public static StoreFailure of(Dialect dialect, SQLException error, boolean effect) {
         SqlErrors errors = dialect.errors();
         return isTransient(errors, error)
-                ? StoreFailure.unavailable(errors.describe(error), errors.advice(error), effect, error)
-                : new StoreFailure(errors.describe(error), errors.advice(error), effect, error);
+                ? StoreFailure.unavailable(
+                        errors.describe(error), errors.advice(error), Effect.possibleIf(effect), error)
+                : new StoreFailure(errors.describe(error), errors.advice(error), Effect.possibleIf(effect), error);
     }
 
     private static boolean isTransient(SqlErrors errors, SQLException error) {
@@ -42,7 +44,7 @@ public final class Failures {
     /** A timeout inside the client, such as a wait for a free connection. */
     public static LockStoreException timeout(
             String store, String operation, String what, String advice, boolean effect) {
-        return StoreFailure.unavailable(what, advice, effect, null).toException(store, operation);
+        return StoreFailure.unavailable(what, advice, Effect.possibleIf(effect)).toException(store, operation);
     }
 
     public static LockStoreException closed(String store, String operation) {

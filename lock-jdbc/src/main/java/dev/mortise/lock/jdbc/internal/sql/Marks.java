@@ -100,7 +100,7 @@ public record Marks(String raise, String read, String insert, String confirm) {
                     store,
                     operation + ": its row is not a mark of format " + StoredLayout.FORMAT,
                     "use the same version of Mortise in all clients of this store, or delete that row",
-                    false,
+                    /* mayHaveTakenEffect= */ false,
                     null);
         }
         return rows.get(0);

@@ -53,7 +53,7 @@ public final class Row {
                             + StoredLayout.TABLE
                             + " or " + StoredLayout.ADVISORY,
                     "use the same version of Mortise in all clients of this store",
-                    false,
+                    /* mayHaveTakenEffect= */ false,
                     null);
         }
     }

@@ -1,5 +1,6 @@
 package dev.mortise.lock.redis.internal.connection;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import org.jspecify.annotations.Nullable;
 import redis.clients.jedis.exceptions.JedisConnectionException;
@@ -12,7 +13,7 @@ final class ConnectFailure extends JedisConnectionException {
 
     /** A temporary failure. */
     ConnectFailure(String what, String advice, @Nullable Throwable cause) {
-        this(StoreFailure.temporary(what, advice, false, cause));
+        this(StoreFailure.temporary(what, advice, Effect.NONE, cause));
     }
 
     ConnectFailure(StoreFailure diagnosis) {

@@ -1,6 +1,7 @@
 package dev.mortise.lock.redis.internal.connection;
 
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.internal.Turnstile;
@@ -167,8 +168,7 @@ public final class Connections implements AutoCloseable {
                 throw StoreFailure.temporary(
                         "no server of the cluster serves slot " + slot,
                         "check CLUSTER INFO, and assign the slot to a server",
-                        false,
-                        null);
+                        Effect.NONE);
             }
             StoreFailure failure;
             boolean retry;
@@ -223,8 +223,7 @@ public final class Connections implements AutoCloseable {
                     : StoreFailure.temporary(
                             "all connections to " + server + " were busy",
                             "look for a slow or hanging server",
-                            false,
-                            null);
+                            Effect.NONE);
         }
         try {
             TimedConnection connection = borrowing.borrow(server, wait);
@@ -244,7 +243,10 @@ public final class Connections implements AutoCloseable {
             } catch (ClassCastException | IndexOutOfBoundsException | NumberFormatException e) {
                 connection.kill();
                 throw new StoreFailure(
-                        "invalid response from " + server, "check that the address is that of a Redis server", true, e);
+                        "invalid response from " + server,
+                        "check that the address is that of a Redis server",
+                        Effect.POSSIBLE,
+                        e);
             } finally {
                 borrowing.giveBack(connection);
             }

@@ -1,5 +1,6 @@
 package dev.mortise.lock.redis.internal.connection;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import java.util.Locale;
 import java.util.Set;
@@ -69,7 +70,7 @@ public final class Failures {
     /** Returns the failure of a Cluster call that ran out of time while following redirects. */
     static StoreFailure stillRedirected(JedisDataException error) {
         return StoreFailure.unavailable(
-                "no time is left to follow " + error.getMessage(), "retry when the slot has moved", false, error);
+                "no time is left to follow " + error.getMessage(), "retry when the slot has moved", Effect.NONE, error);
     }
 
     /** Maps a failure to get a connection. */
@@ -90,7 +91,7 @@ public final class Failures {
                 first.isTransient() ? last.kind() : first.kind(),
                 last.getMessage() + "; before that: " + first.getMessage(),
                 first.advice(),
-                last.mayHaveTakenEffect(),
+                Effect.possibleIf(last.mayHaveTakenEffect()),
                 last.getCause());
     }
 
@@ -117,21 +118,21 @@ public final class Failures {
             return new StoreFailure(
                     "the server is in protected mode and rejects remote clients",
                     "set passwords for its users, then set protected-mode to no",
-                    false,
+                    Effect.NONE,
                     error);
         }
         if (refusesConnection(error)) {
-            return StoreFailure.temporary(what, "raise maxclients, or close some clients", false, error);
+            return StoreFailure.temporary(what, "raise maxclients, or close some clients", Effect.NONE, error);
         }
         if (what.contains("cluster support disabled")) {
-            return new StoreFailure(what, "the server is not part of a Cluster: use redis://", false, error);
+            return new StoreFailure(what, "the server is not part of a Cluster: use redis://", Effect.NONE, error);
         }
         if (SLOT_GONE.matcher(what).find()) {
-            return StoreFailure.temporary(what, "retry when the cluster is healthy", true, error);
+            return StoreFailure.temporary(what, "retry when the cluster is healthy", Effect.POSSIBLE, error);
         }
         String code = code(error);
         if (code.isEmpty() && DISABLED.matcher(what).find()) {
-            return new StoreFailure(what + Script.commandOf(what), ALLOW_COMMAND, true, error);
+            return new StoreFailure(what + Script.commandOf(what), ALLOW_COMMAND, Effect.POSSIBLE, error);
         }
         String advice = switch (code) {
             case "READONLY" -> "the server is a replica: use the address of the master, or redis+sentinel://";
@@ -151,8 +152,8 @@ public final class Failures {
             what = (what.contains(code) ? "" : code + " ") + what + Script.commandOf(what);
         }
         return TEMPORARY.contains(code)
-                ? StoreFailure.temporary(what, advice, false, error)
-                : new StoreFailure(what, advice, code.isEmpty(), error);
+                ? StoreFailure.temporary(what, advice, Effect.NONE, error)
+                : new StoreFailure(what, advice, Effect.possibleIf(code.isEmpty()), error);
     }
 
     /** Maps a connection that broke or could not be opened. */
@@ -176,6 +177,7 @@ public final class Failures {
                 : root instanceof java.net.UnknownHostException
                         ? "the host of " + server + " is not known"
                         : server + ": " + (root.getMessage() == null ? root.toString() : root.getMessage());
-        return StoreFailure.unavailable(what, "check that the server runs and can be reached", effect, error);
+        return StoreFailure.unavailable(
+                what, "check that the server runs and can be reached", Effect.possibleIf(effect), error);
     }
 }

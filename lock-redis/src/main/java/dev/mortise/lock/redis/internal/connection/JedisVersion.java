@@ -17,7 +17,7 @@ public final class JedisVersion {
                     store,
                     "open: Jedis " + version + " is not supported",
                     "use redis.clients:jedis 6.0 to 8.x",
-                    false,
+                    /* mayHaveTakenEffect= */ false,
                     null);
         }
     }

@@ -1,5 +1,6 @@
 package dev.mortise.lock.redis.internal.connection;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.spi.Claim;
 import java.nio.charset.StandardCharsets;
@@ -19,7 +20,9 @@ public final class Replies {
             case "format" -> otherFormat(text(((List<?>) response).get(1)));
             default ->
                 new StoreFailure(
-                        "invalid response to " + tried, "check that the address is that of a Redis server", true, null);
+                        "invalid response to " + tried,
+                        "check that the address is that of a Redis server",
+                        Effect.POSSIBLE);
         };
     }
 
@@ -28,8 +31,7 @@ public final class Replies {
         return new StoreFailure(
                 "the data stored for this name is not in format 1, the only format this client supports: " + shown,
                 "use the same version of Mortise in all clients of this store, or choose another prefix",
-                false,
-                null);
+                Effect.NONE);
     }
 
     public static String text(Object bytes) {

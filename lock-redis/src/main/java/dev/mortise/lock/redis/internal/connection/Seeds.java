@@ -1,5 +1,6 @@
 package dev.mortise.lock.redis.internal.connection;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -76,7 +77,6 @@ final class Seeds {
                 permanent ? StoreFailure.Kind.OTHER : StoreFailure.Kind.TEMPORARY,
                 failure + " (" + String.join("; ", reasons) + ")",
                 advice == null ? defaultAdvice : advice,
-                false,
-                null));
+                Effect.NONE));
     }
 }

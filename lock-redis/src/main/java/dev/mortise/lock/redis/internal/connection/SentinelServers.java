@@ -1,5 +1,6 @@
 package dev.mortise.lock.redis.internal.connection;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.Threads;
 import java.util.List;
@@ -81,7 +82,7 @@ public final class SentinelServers implements Servers {
             };
             throw advice == null
                     ? e
-                    : new ConnectFailure(new StoreFailure(String.valueOf(e.getMessage()), advice, false, e));
+                    : new ConnectFailure(new StoreFailure(String.valueOf(e.getMessage()), advice, Effect.NONE, e));
         }
         if (reply instanceof List<?> address && address.size() == 2) {
             return new HostAndPort(Replies.text(address.get(0)), Integer.parseInt(Replies.text(address.get(1))));
@@ -108,7 +109,7 @@ public final class SentinelServers implements Servers {
                     failure.kind(),
                     "the sentinels report " + named + ": " + e.getMessage(),
                     failure.advice(),
-                    false,
+                    Effect.NONE,
                     e));
         } catch (ConnectFailure e) {
             throw new ConnectFailure(

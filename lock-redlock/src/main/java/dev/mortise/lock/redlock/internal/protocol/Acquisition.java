@@ -2,6 +2,7 @@ package dev.mortise.lock.redlock.internal.protocol;
 
 import static dev.mortise.lock.redlock.internal.protocol.Quorum.MILLI;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Node.Answer;
 import dev.mortise.lock.redlock.internal.protocol.Node.Kept;
@@ -392,8 +393,8 @@ public final class Acquisition {
         if (may) {
             leftovers.proposalFailed(owner);
         }
-        StoreFailure failure =
-                new StoreFailure(Failures.kind(refusing, quorum.size()), responses.toString(), advice, may, null);
+        StoreFailure failure = new StoreFailure(
+                Failures.kind(refusing, quorum.size()), responses.toString(), advice, Effect.possibleIf(may));
         return end(() -> outcome.completeExceptionally(failure));
     }
 

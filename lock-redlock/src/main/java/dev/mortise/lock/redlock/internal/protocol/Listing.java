@@ -1,5 +1,6 @@
 package dev.mortise.lock.redlock.internal.protocol;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Node.Look;
 import dev.mortise.lock.redlock.internal.protocol.Node.Page;
@@ -75,7 +76,7 @@ public final class Listing {
 
     private CompletableFuture<Page> scan(int node) {
         return dropped.contains(node)
-                ? CompletableFuture.failedFuture(new Node.RequestFailure("missed an earlier page", false, null))
+                ? CompletableFuture.failedFuture(new Node.RequestFailure("missed an earlier page", Effect.NONE))
                 : quorum.node(node).scan(prefix, cursors[node]);
     }
 
@@ -108,7 +109,7 @@ public final class Listing {
     private static StoreFailure explain(StoreFailure failure) {
         String what = String.valueOf(failure.getMessage());
         return !failure.isTransient() && what.contains("SCAN failed")
-                ? new StoreFailure(what, "grant the user +scan on each server", false, null)
+                ? new StoreFailure(what, "grant the user +scan on each server", Effect.NONE)
                 : failure.withoutEffect();
     }
 }

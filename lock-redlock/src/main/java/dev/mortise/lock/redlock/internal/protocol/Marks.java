@@ -1,5 +1,6 @@
 package dev.mortise.lock.redlock.internal.protocol;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Node.Marked;
 import java.util.HashMap;
@@ -52,8 +53,7 @@ public final class Marks {
                     "only " + written.size() + " of " + quorum.size()
                             + " servers confirmed the reset, and the others can bring the old mark back",
                     "repeat the reset when all servers respond",
-                    true,
-                    null));
+                    Effect.POSSIBLE));
         });
     }
 

@@ -1,5 +1,6 @@
 package dev.mortise.lock.redlock.internal.protocol;
 
+import dev.mortise.lock.internal.Effect;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -238,14 +239,14 @@ public interface Node {
 
         private final boolean mayHaveTakenEffect;
 
-        /**
-         * Creates the failure, without a stack trace.
-         *
-         * @param mayHaveTakenEffect false only if the server has certainly not run the request, and never will
-         */
-        public RequestFailure(String why, boolean mayHaveTakenEffect, @Nullable Throwable cause) {
+        public RequestFailure(String why, Effect effect) {
+            this(why, effect, null);
+        }
+
+        /** Creates the failure, without a stack trace. */
+        public RequestFailure(String why, Effect effect, @Nullable Throwable cause) {
             super(why, cause, false, false);
-            this.mayHaveTakenEffect = mayHaveTakenEffect;
+            mayHaveTakenEffect = effect == Effect.POSSIBLE;
         }
 
         public boolean mayHaveTakenEffect() {

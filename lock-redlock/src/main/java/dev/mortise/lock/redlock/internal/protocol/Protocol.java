@@ -1,5 +1,6 @@
 package dev.mortise.lock.redlock.internal.protocol;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.HolderUnknown;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Node.Kept;
@@ -193,7 +194,7 @@ public final class Protocol {
                                     + " servers have a claim, and " + unknown
                                     + " did not respond or recently lost their state",
                             "check that all servers run and can be reached, then retry",
-                            false,
+                            Effect.NONE,
                             new HolderUnknown()));
                 }
             }

@@ -1,5 +1,6 @@
 package dev.mortise.lock.redlock.internal.protocol;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Node.Terms;
 import java.util.ArrayList;
@@ -185,8 +186,7 @@ public final class Quorum {
                                     n),
                             names.toString(),
                             "check that the servers run and can be reached",
-                            true,
-                            null);
+                            Effect.POSSIBLE);
                 }
             }
             counting.end(responses, failure);

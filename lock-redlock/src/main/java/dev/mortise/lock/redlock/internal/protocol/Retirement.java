@@ -1,5 +1,6 @@
 package dev.mortise.lock.redlock.internal.protocol;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.redlock.internal.protocol.Node.Admission;
 import dev.mortise.lock.redlock.internal.protocol.Node.Roster;
 import dev.mortise.lock.redlock.internal.protocol.Node.ServerState;
@@ -68,7 +69,7 @@ final class Retirement {
                                         ? List.of(node.name())
                                         : warn(
                                                 node.name(),
-                                                new Node.RequestFailure("its state changed meanwhile", false, null))))
+                                                new Node.RequestFailure("its state changed meanwhile", Effect.NONE))))
                 .exceptionally(failure -> warn(node.name(), failure));
     }
 

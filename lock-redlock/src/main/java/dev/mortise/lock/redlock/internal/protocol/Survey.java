@@ -1,5 +1,6 @@
 package dev.mortise.lock.redlock.internal.protocol;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Node.ServerState;
 import dev.mortise.lock.redlock.internal.protocol.Node.Terms;
@@ -211,7 +212,7 @@ final class Survey {
             ServerState state = reading.state();
             all.add(reading.server() + ": " + (state == null ? reading.failure() : describe(state)));
         }
-        return new StoreFailure(kind, all.toString(), advice, false, null);
+        return new StoreFailure(kind, all.toString(), advice, Effect.NONE);
     }
 
     private String describe(ServerState state) {

@@ -2,6 +2,7 @@ package dev.mortise.lock.redlock.internal.protocol;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.redlock.internal.protocol.Node.Admission;
 import dev.mortise.lock.redlock.internal.protocol.Node.Roster;
 import dev.mortise.lock.redlock.internal.protocol.Node.ServerState;
@@ -272,7 +273,7 @@ class MembershipSearchTest {
 
             private <T> CompletableFuture<T> send(Function<ModelServer, T> call) {
                 return network.cut().indexOf(name) >= 0
-                        ? CompletableFuture.failedFuture(new RequestFailure("unreachable", false, null))
+                        ? CompletableFuture.failedFuture(new RequestFailure("unreachable", Effect.NONE))
                         : CompletableFuture.completedFuture(call.apply(server(name)));
             }
 
@@ -284,7 +285,7 @@ class MembershipSearchTest {
                 if (late.size() < 2 && writes == network.promptWrites() + 1) {
                     late.add(new Write(name, kind, roster, call));
                 }
-                return CompletableFuture.failedFuture(new RequestFailure("timeout", true, null));
+                return CompletableFuture.failedFuture(new RequestFailure("timeout", Effect.POSSIBLE));
             }
 
             @Override

@@ -1,5 +1,6 @@
 package dev.mortise.lock.redlock.internal.protocol;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Node.Admission;
 import dev.mortise.lock.redlock.internal.protocol.Node.Answer;
@@ -423,7 +424,10 @@ final class Simulation {
         if (!scenario.silent()) {
             at(
                     now + LOST_AFTER,
-                    () -> on(c, process, () -> future.completeExceptionally(new RequestFailure("lost", true, null))));
+                    () -> on(
+                            c,
+                            process,
+                            () -> future.completeExceptionally(new RequestFailure("lost", Effect.POSSIBLE))));
         }
     }
 
@@ -447,7 +451,7 @@ final class Simulation {
                             () -> on(
                                     c,
                                     process,
-                                    () -> future.completeExceptionally(new RequestFailure("refused", false, null))));
+                                    () -> future.completeExceptionally(new RequestFailure("refused", Effect.NONE))));
                 }
                 return;
             }
@@ -547,7 +551,7 @@ final class Simulation {
                             : new Vote(v.answer(), 0, v.restMillis(), v.detail(), v.generation()));
                 case M38_MARKS_FORGOTTEN ->
                     vote.thenCompose(v -> v.answer() == Answer.NO_MEMORY
-                            ? CompletableFuture.failedFuture(new RequestFailure("has lost its lock state", false, null))
+                            ? CompletableFuture.failedFuture(new RequestFailure("has lost its lock state", Effect.NONE))
                             : CompletableFuture.completedFuture(v));
                 default -> vote;
             };

@@ -146,7 +146,11 @@ final class PlainBackend implements LockBackend {
             return result.orTimeout(timeout.toNanos(), TimeUnit.NANOSECONDS).join();
         } catch (CompletionException e) {
             throw new LockStoreException(
-                    title, method + ": " + e.getCause(), "check the lock and its adapter", true, e.getCause());
+                    title,
+                    method + ": " + e.getCause(),
+                    "check the lock and its adapter",
+                    /* mayHaveTakenEffect= */ true,
+                    e.getCause());
         }
     }
 

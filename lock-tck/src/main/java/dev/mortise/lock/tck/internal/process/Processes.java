@@ -267,7 +267,7 @@ public final class Processes implements AutoCloseable {
                     text(words[1]),
                     "a client process could not connect: " + text(words[2]),
                     "allow connections from four client processes in addition to the kit's own clients",
-                    false,
+                    /* mayHaveTakenEffect= */ false,
                     null);
         }
         long clockReading = Long.parseLong(line.substring("ready ".length()));

@@ -113,7 +113,8 @@ public final class RemoteBackend implements LockBackend {
     }
 
     private static LockStoreException failure(String what, @Nullable Exception cause) {
-        return new LockStoreException("a client process", what, "see the rule's hints", true, cause);
+        return new LockStoreException(
+                "a client process", what, "see the rule's hints", /* mayHaveTakenEffect= */ true, cause);
     }
 
     /** Lets the process exit by itself first, because a launcher that is killed cannot clean up. */

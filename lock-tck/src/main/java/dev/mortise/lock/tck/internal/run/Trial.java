@@ -277,7 +277,11 @@ public final class Trial implements AutoCloseable {
      */
     public static LockStoreException unconfirmed(String step) {
         return LockStoreException.transientFailure(
-                "the store", step + " was not confirmed within the lease", "raise mortise.tck.scale", true, null);
+                "the store",
+                step + " was not confirmed within the lease",
+                "raise mortise.tck.scale",
+                /* mayHaveTakenEffect= */ true,
+                null);
     }
 
     public static void require(boolean condition, String failure) {

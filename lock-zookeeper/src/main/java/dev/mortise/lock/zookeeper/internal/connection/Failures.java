@@ -1,5 +1,6 @@
 package dev.mortise.lock.zookeeper.internal.connection;
 
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import java.util.EnumSet;
 import java.util.Set;
@@ -26,7 +27,7 @@ public final class Failures {
     /** The failure for a request that got no response in time, and so may have taken effect. */
     public static StoreFailure noResponse(String why) {
         return StoreFailure.unavailable(
-                why, "check that a majority of the servers runs and can be reached", true, null);
+                why, "check that a majority of the servers runs and can be reached", Effect.POSSIBLE);
     }
 
     /** The failure for an error code from the server or from ZooKeeper's client. */
@@ -57,7 +58,7 @@ public final class Failures {
                 TEMPORARY.contains(what) ? StoreFailure.Kind.TEMPORARY : StoreFailure.Kind.OTHER,
                 description + " at " + path,
                 advice,
-                effect,
+                Effect.possibleIf(effect),
                 what == null ? null : KeeperException.create(what, path));
     }
 }

@@ -1,6 +1,7 @@
 package dev.mortise.lock.zookeeper.internal.connection;
 
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.spi.BackendContext;
@@ -85,8 +86,7 @@ public final class Sessions {
                     throw StoreFailure.unavailable(
                             "no session in time",
                             "check that a majority of the servers runs and can be reached",
-                            false,
-                            null);
+                            Effect.NONE);
                 }
                 connecting = connecting(length(lease), pending);
             } finally {
@@ -178,7 +178,7 @@ public final class Sessions {
             sessions.add(session);
             return session;
         } catch (IOException e) {
-            throw StoreFailure.temporary(String.valueOf(e.getMessage()), "check the address", false, e);
+            throw StoreFailure.temporary(String.valueOf(e.getMessage()), "check the address", Effect.NONE, e);
         }
     }
 
