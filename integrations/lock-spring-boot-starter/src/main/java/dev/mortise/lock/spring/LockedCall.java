@@ -30,6 +30,30 @@ import org.springframework.util.ReflectionUtils;
 final class LockedCall {
     private static final String ATTRIBUTE = LockedCall.class.getName();
 
+    private enum Phase {
+        WAITING,
+        STARTED,
+        /** The body of a recipe has returned, so that the recipe records it. */
+        RETURNED
+    }
+
+    /** The method's own transaction, if its success is recorded. A retry under the lock begins another. */
+    private enum Commit {
+        NO_TRANSACTION,
+        MISSING,
+        DONE,
+        /** An attempt has committed, but a later one has not. */
+        DONE_EARLIER;
+
+        boolean hasHappened() {
+            return this == DONE || this == DONE_EARLIER;
+        }
+
+        boolean isMissing() {
+            return this == MISSING || this == DONE_EARLIER;
+        }
+    }
+
     private final LockInterceptor.Parts beans;
     private final LockClient client;
     private final LockedMethod method;
@@ -45,15 +69,11 @@ final class LockedCall {
 
     private List<Lease> leases = List.of();
     private List<ResourceHolderSupport> resources = outer.resources();
-    private boolean started;
-    private boolean returned;
-    private boolean leftOuterTransaction;
+    private boolean joinsOuterTransaction = outer.isOpen();
+    private Phase phase = Phase.WAITING;
+    private Commit commit = Commit.NO_TRANSACTION;
     /** The stage of a future reads it on another thread. */
     private volatile boolean committedBehindFence;
-    /** Whether the method has run in a transaction of its own that has not committed. */
-    private boolean uncommitted;
-    /** Whether the method has returned, and its own transaction has committed. */
-    private boolean committed;
 
     private @Nullable Throwable failureAfterCommit;
     private @Nullable Object result;
@@ -66,7 +86,9 @@ final class LockedCall {
         names = method.lockNames(call.getArguments());
         observation = new CallObservation(beans.observations(), method.name());
         LockedCall earlier = of(call);
-        resumesJob = method.kind() == Kind.AT_MOST_EVERY && earlier != null && (earlier.started || earlier.resumesJob);
+        resumesJob = method.kind() == Kind.AT_MOST_EVERY
+                && earlier != null
+                && (earlier.phase != Phase.WAITING || earlier.resumesJob);
         call.setUserAttribute(ATTRIBUTE, this);
         fenceDeadline = System.nanoTime() + Nanos.of(method.patience());
     }
@@ -100,7 +122,7 @@ final class LockedCall {
         } catch (Throwable e) {
             observation.failed(e);
             if (e instanceof InterruptedException
-                    && !started
+                    && phase == Phase.WAITING
                     && !ReflectionUtils.declaresException(call.getMethod(), InterruptedException.class)) {
                 Thread.currentThread().interrupt();
                 throw new CannotAcquireLockException(method + ": interrupted while waiting for the lock", e);
@@ -126,17 +148,17 @@ final class LockedCall {
             try {
                 proceed(CallLocks.borrowing(lease));
             } catch (Exception | Error e) {
-                if (!committed) {
+                if (!commit.hasHappened()) {
                     throw e;
                 }
                 failureAfterCommit = e;
             } catch (Throwable e) {
                 throw new UndeclaredThrowableException(e);
             }
-            if (uncommitted) {
+            if (commit.isMissing()) {
                 throw new RolledBack();
             }
-            returned = true;
+            phase = Phase.RETURNED;
         };
         String name = names.get(0);
         Outcome outcome = Outcome.RAN;
@@ -149,7 +171,7 @@ final class LockedCall {
         } catch (RolledBack e) {
             return result;
         } catch (LeaseLostException e) {
-            if (!returned || !committedBehindFence) {
+            if (phase != Phase.RETURNED || !committedBehindFence) {
                 throw e;
             }
         }
@@ -175,7 +197,7 @@ final class LockedCall {
             try {
                 proceed(locks);
             } finally {
-                Transactions.keepUntilCompletion(locks, joinsOuterTransaction(), resources, !method.returnsStage());
+                Transactions.keepUntilCompletion(locks, joinsOuterTransaction, resources, !method.returnsStage());
             }
         } catch (Throwable e) {
             locks.done().ifPresent(e::addSuppressed);
@@ -200,7 +222,7 @@ final class LockedCall {
     }
 
     private void proceed(CallLocks locks) throws Throwable {
-        started = true;
+        phase = Phase.STARTED;
         leases = locks.leases();
         // Lets asLock() and the LockRegistry re-enter a lock that was taken as a lease.
         List<ThreadLock> views = new ArrayList<>();
@@ -220,10 +242,6 @@ final class LockedCall {
         }
     }
 
-    private boolean joinsOuterTransaction() {
-        return outer.isOpen() && !leftOuterTransaction;
-    }
-
     /** Runs the method itself, inside its transaction. */
     @Nullable
     Object insideTransaction(MethodInvocation inner) throws Throwable {
@@ -231,13 +249,10 @@ final class LockedCall {
         if (!method.kind().recordsSuccess() || !Transactions.Snapshot.take().isOpen()) {
             return inner.proceed();
         }
-        uncommitted = true;
+        commit = commit.hasHappened() ? Commit.DONE_EARLIER : Commit.MISSING;
         try {
             Object value = inner.proceed();
-            Transactions.afterCommit(() -> {
-                uncommitted = false;
-                committed = true;
-            });
+            Transactions.afterCommit(() -> commit = Commit.DONE);
             return value;
         } catch (Throwable e) {
             // The work does not count as done, so it must not stay. Spring would commit after a checked exception.
@@ -249,9 +264,9 @@ final class LockedCall {
     }
 
     private void beforeMethod() {
-        leftOuterTransaction = outer.isSuspended();
+        joinsOuterTransaction = outer.isOpen() && !outer.isSuspended();
         resources = Transactions.Snapshot.bound();
-        if (joinsOuterTransaction() && method.kind().recordsSuccess()) {
+        if (joinsOuterTransaction && method.kind().recordsSuccess()) {
             throw new IllegalTransactionStateException(method + " would count as done before its caller's transaction"
                     + " commits; call it outside that transaction, or give it propagation REQUIRES_NEW");
         }
@@ -270,7 +285,7 @@ final class LockedCall {
                             outer.resources().stream()
                                     .filter(resources::contains)
                                     .toList(),
-                            joinsOuterTransaction());
+                            joinsOuterTransaction);
         }
     }
 }
