@@ -35,6 +35,24 @@ final class Run implements LockListener, SignalHandler, Runnable {
     /** How long the command may run, and how long its children may outlast it if the user has said so. */
     record Limits(Duration maxHold, @Nullable Duration linger) {}
 
+    /** Decides what a signal does. */
+    private enum Phase {
+        /** A signal ends the run before its command starts. */
+        STARTING,
+        /** A signal goes to the command. */
+        RUNNING,
+        /** The command has exited. A signal ends the wait for its children, which are named first. */
+        LINGERING
+    }
+
+    /** How the wait for the command and its children has ended. A lost lease overrides it. */
+    private enum Ending {
+        COMPLETE,
+        CHILDREN_LEFT,
+        OVERDUE,
+        GUARDIAN_DIED
+    }
+
     private final Store store;
     private final Target target;
     private final Arguments arguments;
@@ -54,13 +72,13 @@ final class Run implements LockListener, SignalHandler, Runnable {
     private volatile @Nullable Guardian guardian;
     private volatile @Nullable LockClient client;
     private volatile @Nullable Lease held;
+    private volatile Phase phase = Phase.STARTING;
+
+    // Independent facts, which other threads set in any order, and nothing clears.
     private volatile boolean lost;
     private volatile boolean noGrace;
     private volatile boolean guardianDied;
     private volatile boolean stopRequested;
-
-    /** Whether the command has exited. A signal then ends the wait for its children, which are named first. */
-    private volatile boolean lingering;
 
     // Used by the main thread only.
     private boolean lossReported;
@@ -68,7 +86,6 @@ final class Run implements LockListener, SignalHandler, Runnable {
     // Guarded by this.
     private @Nullable Command running;
     private int signal;
-    private boolean started;
 
     /** Prepares a run of the arguments at and after index {@code command}. */
     Run(
@@ -222,23 +239,15 @@ final class Run implements LockListener, SignalHandler, Runnable {
             running = Command.start(guardian.gate(), coded, words, variables, foreground);
             this.running = running;
             running.guardBy(guardian);
-            started = true;
+            phase = Phase.RUNNING;
         }
         if (lost || guardianDied) {
             // The loss or the guardian's death came before there was a command to kill.
             running.kill();
         }
-        boolean overdue;
-        boolean endedByUs;
-        boolean complete = true;
-        long start = System.nanoTime();
+        Ending ending;
         try {
-            overdue = !awaitEnd(running);
-            lingering = !overdue;
-            if (!overdue && !foreground) {
-                complete = awaitChildren(guardian, running, limits.maxHold().minusNanos(System.nanoTime() - start));
-            }
-            endedByUs = guardianDied;
+            ending = supervise(guardian, running);
         } finally {
             endProcesses(guardian, running);
         }
@@ -249,16 +258,31 @@ final class Run implements LockListener, SignalHandler, Runnable {
             lossReported = true;
             return new Admission.Exit(Failure.LOST, false);
         }
-        if (overdue) {
+        if (ending == Ending.OVERDUE) {
             Text.complain("the command held " + Text.quoted(name) + " for " + Holders.seconds(limits.maxHold())
                     + " s, the limit of --max-hold, and was ended; find out why it hung, or raise the limit");
             return new Admission.Exit(Failure.HELD_TOO_LONG, false);
         }
-        if (endedByUs) {
+        if (ending == Ending.GUARDIAN_DIED) {
             Text.complain("the guardian of the command was killed, and the command was ended");
             return new Admission.Exit(Failure.INTERNAL, false);
         }
+        boolean complete = ending == Ending.COMPLETE;
         return new Admission.Exit(running.await(), complete && !stopRequested, !complete && !stopRequested);
+    }
+
+    private Ending supervise(Guardian guardian, Command running) throws InterruptedException {
+        long start = System.nanoTime();
+        if (!awaitEnd(running)) {
+            return Ending.OVERDUE;
+        }
+        phase = Phase.LINGERING;
+        Duration holdLeft = limits.maxHold().minusNanos(System.nanoTime() - start);
+        boolean complete = foreground || awaitChildren(guardian, running, holdLeft);
+        if (guardianDied) {
+            return Ending.GUARDIAN_DIED;
+        }
+        return complete ? Ending.COMPLETE : Ending.CHILDREN_LEFT;
     }
 
     /**
@@ -416,12 +440,12 @@ final class Run implements LockListener, SignalHandler, Runnable {
 
     @Override
     public synchronized void handle(Signal caught) {
-        CtrlC.record(caught, started && !lingering);
+        CtrlC.record(caught, phase == Phase.RUNNING);
         Guardian guardian = this.guardian;
-        if (started && guardian != null) {
+        if (phase != Phase.STARTING && guardian != null) {
             stopRequested = true;
             // In the foreground, the terminal has already sent INT to the command.
-            if (!lingering && (!foreground || !caught.getName().equals("INT"))) {
+            if (phase == Phase.RUNNING && (!foreground || !caught.getName().equals("INT"))) {
                 guardian.signal(caught.getName());
             }
         } else if (signal == 0) {
