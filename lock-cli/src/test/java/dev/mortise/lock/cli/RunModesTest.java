@@ -171,7 +171,7 @@ class RunModesTest extends CommandTest {
 
     @Test
     void aReaderIsShownAndAnExclusiveRunBesideItIsWarned() throws Exception {
-        Mortise unused = working("--shared");
+        working("--shared");
         assertThat(ends(0, "status", "x").out()).startsWith("'x' is held by a reader: 'x#shared#permit-");
         assertThat(ends(0, "status", "x#shared", "--json").out())
                 .contains("\"held\":true", "\"lock\":\"x#shared#permit-");

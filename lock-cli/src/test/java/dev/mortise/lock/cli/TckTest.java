@@ -377,7 +377,7 @@ class TckTest {
 
                 @Override
                 public boolean release(Claim claim) {
-                    boolean unused = MEMORY.release(claim);
+                    MEMORY.release(claim);
                     return true;
                 }
 

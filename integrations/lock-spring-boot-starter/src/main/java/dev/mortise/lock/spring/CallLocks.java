@@ -56,7 +56,7 @@ final class CallLocks {
                 }
             } finally {
                 if (!keep) {
-                    Optional<LeaseLostException> unused = locks.done();
+                    locks.done();
                 }
             }
         }

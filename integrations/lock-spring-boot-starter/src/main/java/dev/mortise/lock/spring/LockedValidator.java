@@ -1,6 +1,5 @@
 package dev.mortise.lock.spring;
 
-import dev.mortise.lock.LockClient;
 import java.lang.reflect.Method;
 import java.util.Arrays;
 import java.util.LinkedHashSet;
@@ -62,7 +61,7 @@ final class LockedValidator implements BeanPostProcessor, SmartInitializingSingl
                 if (bean != null) {
                     requireProxy(locked, bean, name);
                 }
-                LockClient unused = beans.getBean(Stores.class).clientOf(locked);
+                beans.getBean(Stores.class).clientOf(locked);
                 if (locked.isFenced()) {
                     beans.getBean(Fences.class).prepareAtStartUp(locked);
                 }

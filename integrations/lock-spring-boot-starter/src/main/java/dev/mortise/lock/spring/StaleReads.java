@@ -49,7 +49,7 @@ final class StaleReads {
                     warn(method, "the JPA provider is not Hibernate");
                 }
             } else if (resource.getClass().getName().equals("org.mybatis.spring.SqlSessionHolder")) {
-                Object unused = Reflection.call(resource, "getSqlSession", "clearCache");
+                Reflection.call(resource, "getSqlSession", "clearCache");
             }
         }
     }

@@ -1,11 +1,9 @@
 package dev.mortise.lock.spring;
 
 import dev.mortise.lock.Lease;
-import dev.mortise.lock.LeaseLostException;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
-import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -133,7 +131,7 @@ final class Transactions implements BeanPostProcessor, TransactionExecutionListe
 
             @Override
             public void afterCompletion(int status) {
-                Optional<LeaseLostException> unused = locks.done(); // The client has logged the loss.
+                locks.done(); // The client has logged the loss.
             }
         };
     }

@@ -161,7 +161,7 @@ class CompletionTest extends Applications {
             }
         });
         listener.afterPropertiesSet();
-        AutoCloseable unused = own(listener::destroy);
+        own(listener::destroy);
         listener.start();
         new JmsTemplate(broker).convertAndSend("orders", "1");
         new JmsTemplate(broker).convertAndSend("orders", "2");

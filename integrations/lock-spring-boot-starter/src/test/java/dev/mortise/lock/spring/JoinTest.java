@@ -126,7 +126,7 @@ class JoinTest extends JpaApplications {
             }
         };
         ExecutorService threads = Executors.newFixedThreadPool(8);
-        AutoCloseable unused = own(threads::shutdownNow);
+        own(threads::shutdownNow);
         int acknowledged = 0;
         for (Future<Integer> each : threads.invokeAll(Collections.nCopies(100, checkout))) {
             acknowledged += each.get();

@@ -63,7 +63,7 @@ class OpenInViewTest extends JpaApplications {
     }
 
     private void deposit() {
-        long unused = FENCED.call(calls, "a", () -> ++basket().total);
+        FENCED.call(calls, "a", () -> ++basket().total);
     }
 
     @Test
@@ -209,7 +209,7 @@ class OpenInViewTest extends JpaApplications {
         inRequest(() -> {
             assertThat(entities.find(Wallet.class, 1L).funds).isEqualTo(100);
             elsewhere("UPDATE wallet SET funds = 0, version = 1");
-            long unused = FENCED.call(calls, "a", () -> entities.find(Wallet.class, 1L).funds -= 100);
+            FENCED.call(calls, "a", () -> entities.find(Wallet.class, 1L).funds -= 100);
         });
     }
 

@@ -123,7 +123,7 @@ class ShutdownTest extends Applications {
                 .redirectOutput(Redirect.DISCARD)
                 .redirectError(Redirect.DISCARD)
                 .start();
-        AutoCloseable unused = own(process::destroyForcibly);
+        own(process::destroyForcibly);
         assertThat(process.onExit()).succeedsWithin(Duration.ofSeconds(60));
         assertThat(process.exitValue()).isEqualTo(7);
     }
