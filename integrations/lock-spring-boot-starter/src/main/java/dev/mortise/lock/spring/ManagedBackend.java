@@ -57,7 +57,7 @@ final class ManagedBackend implements LockBackend {
                         toString(),
                         "connect: its guarantees differ from those of its scheme",
                         "set mortise.fail-fast=true",
-                        false,
+                        /* mayHaveTakenEffect= */ false,
                         null);
             }
             connected = backend;
@@ -89,7 +89,11 @@ final class ManagedBackend implements LockBackend {
             throw e.getCause() instanceof LockStoreException known
                     ? known
                     : LockStoreException.permanentFailure(
-                            toString(), "connect: " + e.getMessage(), "correct the configuration", false, e.getCause());
+                            toString(),
+                            "connect: " + e.getMessage(),
+                            "correct the configuration",
+                            /* mayHaveTakenEffect= */ false,
+                            e.getCause());
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         } catch (TimeoutException e) {
@@ -98,7 +102,11 @@ final class ManagedBackend implements LockBackend {
         LockBackend backend = connected;
         if (backend == null) {
             throw LockStoreException.transientFailure(
-                    toString(), "not connected yet", "check that the store runs and can be reached", false, null);
+                    toString(),
+                    "not connected yet",
+                    "check that the store runs and can be reached",
+                    /* mayHaveTakenEffect= */ false,
+                    null);
         }
         return backend;
     }
