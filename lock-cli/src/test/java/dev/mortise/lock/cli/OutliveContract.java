@@ -112,7 +112,7 @@ abstract class OutliveContract {
         assertThat(next.exit()).as(next.err()).isZero();
         List<String> at = List.of(next.out().strip().split(" ", -1));
         long uptime = Long.parseLong(at.get(1).replace(".", ""));
-        long within = (freedWithin() + BUSY) * 100L;
+        long within = (LEASE + 2 + BUSY) * 100L;
         if (uptime - since > within) {
             within += delay();
         }
@@ -163,8 +163,9 @@ abstract class OutliveContract {
         assertNextTakesOver(holder, next, since);
         Processes.signal("CONT", holder.pid());
         assertThat(holder.exit()).isEqualTo(75);
-        assertThat(errors(holder)).startsWith("mortise: the lock 'x' was lost while the command ran");
-        assertNoOtherError(errors(holder));
+        assertThat(errors(holder))
+                .startsWith("mortise: the lock 'x' was lost while the command ran")
+                .hasLineCount(1);
     }
 
     /** Stops the holder. An override avoids moments at which a stopped client blocks the store. */
@@ -172,36 +173,12 @@ abstract class OutliveContract {
         Processes.signal("STOP", holder.pid());
     }
 
-    /** Checks the error output of a holder that resumed after it had lost the lock. */
-    void assertNoOtherError(String err) {
-        assertThat(err).hasLineCount(1);
-    }
-
-    /** Returns the maximum seconds from a holder's death until the next command starts. */
-    int freedWithin() {
-        return LEASE + 2;
-    }
-
-    /** Returns the maximum seconds from the store's failure until the holder exits. */
-    int endedWithin() {
-        return LEASE + 2;
-    }
-
     /** Returns the error output without warnings. */
-    static String errors(Mortise mortise) {
+    private static String errors(Mortise mortise) {
         return mortise.err()
                 .lines()
                 .filter(line -> !line.startsWith("mortise: warning: "))
                 .collect(Collectors.joining("\n"));
-    }
-
-    /** The command does not run, and one line names the address that was tried. */
-    void assertUnreachable(String address) throws Exception {
-        Mortise next = next();
-        assertThat(next.exit()).isEqualTo(69);
-        assertThat(next.err()).contains(address).hasLineCount(1);
-        assertThat(next.out()).isEmpty();
-        Files.createFile(log());
     }
 
     /** Returns the arguments that select the store. */
@@ -221,7 +198,7 @@ abstract class OutliveContract {
         assertThat(holder.exit()).as(holder.err()).isEqualTo(75);
         long gone = Machine.uptime();
         processes.awaitNone(Duration.ofSeconds(LEASE), "FIRST=yes");
-        assertThat(gone - since).isLessThan((endedWithin() + BUSY) * 100L);
+        assertThat(gone - since).isLessThan((LEASE + 2 + BUSY) * 100L);
         assertThat(errors(holder)).startsWith("mortise: the lock 'x' was lost while the command ran");
         bringStoreBack();
         Mortise next = next();

@@ -14,7 +14,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** {@code mortise run} on a majority of five servers. */
+/** {@code mortise run} on a majority of five servers, with {@code mortise init} and {@code mortise replace}. */
 @Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian; adds the two together")
 class RedlockOutliveTest extends OutliveContract {
     private final List<RedisServer> servers =
