@@ -81,7 +81,7 @@ final class CallLocks {
             });
         }
         if (kind == LockedMethod.Kind.PERMITS) {
-            Optional<Lease> enclosing = Stream.concat(CurrentLease.all().stream(), Transactions.keptLeases())
+            Optional<Lease> enclosing = Stream.concat(CallFrame.allLeases().stream(), Transactions.keptLeases())
                     .filter(lease -> !method.returnsStage() && lease.name().startsWith(name + "#permit-"))
                     .findFirst();
             return enclosing.isPresent()

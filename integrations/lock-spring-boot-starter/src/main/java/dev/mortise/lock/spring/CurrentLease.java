@@ -3,20 +3,10 @@ package dev.mortise.lock.spring;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockBody;
 import dev.mortise.lock.spi.Claim;
-import java.util.ArrayList;
 import java.util.List;
-import org.jspecify.annotations.Nullable;
 
 /** The leases of the {@link Locked} methods that this thread is in. Use them for their tokens, and do not release them. */
 public final class CurrentLease {
-    /** One method call. */
-    private record Frame(
-            String declaredName,
-            List<Lease> leases,
-            @Nullable Frame caller) {}
-
-    private static final ThreadLocal<@Nullable Frame> INNERMOST = new ThreadLocal<>();
-
     private CurrentLease() {}
 
     /**
@@ -25,7 +15,7 @@ public final class CurrentLease {
      * @throws IllegalStateException if the thread is in none, or that method has locked several names
      */
     public static Lease get() {
-        Frame frame = INNERMOST.get();
+        CallFrame frame = CallFrame.innermost();
         if (frame == null) {
             throw notLocked("a @Locked method");
         }
@@ -42,7 +32,7 @@ public final class CurrentLease {
      * @throws IllegalStateException if there is none
      */
     public static Lease get(String name) {
-        for (Frame frame = INNERMOST.get(); frame != null; frame = frame.caller()) {
+        for (CallFrame frame = CallFrame.innermost(); frame != null; frame = frame.caller()) {
             for (Lease lease : frame.leases()) {
                 if (lease.name().equals(name)
                         || lease.name().startsWith(name + "#")
@@ -59,11 +49,11 @@ public final class CurrentLease {
      * proxy. A client of {@link dev.mortise.lock.InMemoryBackend} supplies the lease.
      */
     public static <E extends Exception> void runWith(Lease lease, LockBody<E> body) throws E {
-        enter(lease.name().split("[:#]", 2)[0], List.of(lease));
+        CallFrame.enter(lease.name().split("[:#]", 2)[0], List.of(lease));
         try {
             body.run(lease);
         } finally {
-            leave();
+            CallFrame.leave();
         }
     }
 
@@ -71,27 +61,5 @@ public final class CurrentLease {
         return new IllegalStateException("this thread is not in " + what
                 + "; a call from within the same bean bypasses the lock, so call it through another bean."
                 + " A unit test can use CurrentLease.runWith");
-    }
-
-    /** The leases of all enclosing methods. */
-    static List<Lease> all() {
-        List<Lease> all = new ArrayList<>();
-        for (Frame frame = INNERMOST.get(); frame != null; frame = frame.caller()) {
-            all.addAll(frame.leases());
-        }
-        return all;
-    }
-
-    static void enter(String declaredName, List<Lease> leases) {
-        INNERMOST.set(new Frame(declaredName, leases, INNERMOST.get()));
-    }
-
-    static void leave() {
-        Frame frame = INNERMOST.get();
-        if (frame == null || frame.caller() == null) {
-            INNERMOST.remove();
-        } else {
-            INNERMOST.set(frame.caller());
-        }
     }
 }

@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Function;
 import javax.sql.DataSource;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.annotation.BeanFactoryAnnotationUtils;
@@ -46,11 +47,13 @@ final class Fences {
 
     private final BeanFactory beans;
     private final Environment environment;
+    private final Function<String, LockBusyException> busy;
     private final Map<String, DataSource> databases = new ConcurrentHashMap<>();
 
-    Fences(BeanFactory beans, Environment environment) {
+    Fences(BeanFactory beans, Environment environment, Function<String, LockBusyException> busy) {
         this.beans = beans;
         this.environment = environment;
+        this.busy = busy;
     }
 
     void prepareAtStartUp(LockedMethod method) {
@@ -116,8 +119,8 @@ final class Fences {
                     + " transaction has passed the fence of the same lock; join that transaction instead of using"
                     + " REQUIRES_NEW, or remove fenced from one of the methods");
         }
-        Jdbc.check(database, method, leases, (int)
-                Math.max(LEAST_WAIT_SECONDS, Math.min(patience.toSeconds() + 1, MOST_WAIT_SECONDS)));
+        int seconds = (int) Math.max(LEAST_WAIT_SECONDS, Math.min(patience.toSeconds() + 1, MOST_WAIT_SECONDS));
+        new Jdbc().check(database, method, leases, seconds);
         rows.forEach(row -> locked.put(row, transaction));
         TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
             @Override
@@ -133,7 +136,7 @@ final class Fences {
     }
 
     /** Loaded only by applications that fence, because spring-jdbc is optional. */
-    private static final class Jdbc {
+    private final class Jdbc {
         /** One data source can lead to the databases or schemas of several tenants. */
         static boolean blocks(Object suspended, Object current) {
             try {
@@ -148,7 +151,7 @@ final class Fences {
             return connection.getMetaData().getURL() + " " + connection.getCatalog() + " " + connection.getSchema();
         }
 
-        static void check(DataSource database, LockedMethod method, List<Lease> leases, int seconds) {
+        void check(DataSource database, LockedMethod method, List<Lease> leases, int seconds) {
             JdbcTemplate jdbc = new JdbcTemplate(database);
             jdbc.execute((Connection transaction) -> {
                 // H2 and SQLite have short timeouts of their own, and H2 would keep this one for the session.
@@ -170,16 +173,15 @@ final class Fences {
             });
         }
 
-        private static SQLException explained(SQLException e, String fence) {
+        private SQLException explained(SQLException e, String fence) {
             String state = String.valueOf(e.getSQLState());
             if (e instanceof SQLTimeoutException
                     || List.of("57014", "55P03", "70100").contains(state)
                     || e.getErrorCode() == 1205) {
-                LockBusyException busy =
-                        new LockBusyException(fence + " stayed locked by another transaction, perhaps that"
-                                + " of a paused instance; retry, and let the database end idle transactions");
-                busy.initCause(e);
-                throw busy;
+                LockBusyException timeout = busy.apply(fence + " stayed locked by another transaction, perhaps that"
+                        + " of a paused instance; retry, and let the database end idle transactions");
+                timeout.initCause(e);
+                throw timeout;
             }
             if (state.equals("40001") || e.getErrorCode() == 1020 || e.getErrorCode() == 90131) {
                 throw new CannotAcquireLockException(

@@ -3,6 +3,7 @@ package dev.mortise.lock.spring;
 import dev.mortise.lock.LockClient;
 import io.micrometer.observation.ObservationRegistry;
 import java.util.Optional;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
@@ -12,14 +13,19 @@ import org.springframework.cache.interceptor.CacheInterceptor;
 
 /** Runs a {@link Locked} method under its locks. */
 final class LockInterceptor implements MethodInterceptor {
-    /** The beans that a call needs. They are looked up at the first call, because an advisor is created very early. */
+    /**
+     * The beans that a call needs. They are looked up at the first call, because an advisor is created very early.
+     *
+     * @param busy the constructor of {@link LockBusyException}, which is not public
+     */
     record Parts(
             Stores stores,
             Fences fences,
             StaleReads staleReads,
             RunningCalls calls,
             ObservationRegistry observations,
-            @Nullable CacheInterceptor cache) {}
+            @Nullable CacheInterceptor cache,
+            Function<String, LockBusyException> busy) {}
 
     private final LockedMethods methods;
     private final Supplier<Parts> parts;

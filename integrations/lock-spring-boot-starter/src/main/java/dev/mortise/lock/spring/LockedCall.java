@@ -61,7 +61,7 @@ final class LockedCall {
     private final List<String> names;
     private final CallObservation observation;
     private final Transactions.Snapshot outer = Transactions.Snapshot.take();
-    private final List<Lease> enclosing = CurrentLease.all();
+    private final List<Lease> enclosing = CallFrame.allLeases();
     /** Whether an outer retry has begun this run before. It has then marked the interval, and must not be skipped. */
     private final boolean resumesJob;
 
@@ -186,8 +186,8 @@ final class LockedCall {
         if (outcome == Outcome.ALREADY_DONE || (method.skipsIfBusy() && !resumesJob)) {
             return method.skippedResult();
         }
-        throw new LockBusyException(
-                method + ": " + names.stream().map(Claim::printable).toList() + " stayed held for "
+        throw beans.busy()
+                .apply(method + ": " + names.stream().map(Claim::printable).toList() + " stayed held for "
                         + method.patience().toMillis() + " ms; retry, or raise patience");
     }
 
@@ -233,11 +233,11 @@ final class LockedCall {
                 views.add(view);
             }
         }
-        CurrentLease.enter(method.name(), leases);
+        CallFrame.enter(method.name(), leases);
         try (Observation.Scope scope = observation.acquired()) {
             result = Results.evaluated(call.proceed(), call.getMethod().getReturnType());
         } finally {
-            CurrentLease.leave();
+            CallFrame.leave();
             views.forEach(ThreadLock::unlock);
         }
     }

@@ -65,7 +65,7 @@ final class LockedConfiguration {
 
     @Bean
     Fences mortiseFences(BeanFactory beans, Environment environment) {
-        return new Fences(beans, environment);
+        return new Fences(beans, environment, LockBusyException::new);
     }
 
     @Bean(RunningCalls.BEAN)
@@ -100,7 +100,8 @@ final class LockedConfiguration {
                                 beans.getBean(RunningCalls.class),
                                 beans.getBeanProvider(ObservationRegistry.class)
                                         .getIfUnique(() -> ObservationRegistry.NOOP),
-                                beans.getBeanProvider(CacheInterceptor.class).getIfUnique()))));
+                                beans.getBeanProvider(CacheInterceptor.class).getIfUnique(),
+                                LockBusyException::new))));
     }
 
     /** Of advisors with the same order, the last one registered is the innermost. */

@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.WeakHashMap;
 import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 import org.springframework.dao.OptimisticLockingFailureException;
 import org.springframework.transaction.support.ResourceHolderSupport;
 
@@ -23,11 +24,11 @@ final class LostChanges {
         WATCHES.computeIfAbsent(session, unused -> new ArrayList<>()).add(new Watch(what, changed));
     }
 
-    static void requireNone() {
+    static void requireNone(Supplier<List<ResourceHolderSupport>> sessions) {
         if (WATCHES.isEmpty()) {
             return;
         }
-        for (ResourceHolderSupport session : Transactions.Snapshot.bound()) {
+        for (ResourceHolderSupport session : sessions.get()) {
             List<Watch> watches = WATCHES.getOrDefault(session, List.of());
             for (Watch watch : watches) {
                 if (watch.changed().getAsBoolean()) {

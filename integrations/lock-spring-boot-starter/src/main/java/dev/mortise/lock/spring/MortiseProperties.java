@@ -140,13 +140,21 @@ final class MortiseProperties {
         }
     }
 
-    StaleEntities.Mode staleEntities() {
+    /** The values of {@code mortise.stale-entities}. */
+    enum StaleMode {
+        UNSET,
+        REFRESH,
+        FAIL,
+        OFF
+    }
+
+    StaleMode staleEntities() {
         return switch (text("mortise.stale-entities").toLowerCase(Locale.ROOT)) {
-            case "" -> StaleEntities.Mode.UNSET;
-            case "refresh" -> StaleEntities.Mode.REFRESH;
-            case "fail" -> StaleEntities.Mode.FAIL;
+            case "" -> StaleMode.UNSET;
+            case "refresh" -> StaleMode.REFRESH;
+            case "fail" -> StaleMode.FAIL;
             // YAML reads off as false.
-            case "off", "false" -> StaleEntities.Mode.OFF;
+            case "off", "false" -> StaleMode.OFF;
             default ->
                 throw new MortiseConfigurationException(
                         "mortise.stale-entities has an unknown value", "Set it to refresh, fail or off.", null);

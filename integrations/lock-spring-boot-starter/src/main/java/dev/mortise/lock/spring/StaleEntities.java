@@ -1,5 +1,6 @@
 package dev.mortise.lock.spring;
 
+import dev.mortise.lock.spring.MortiseProperties.StaleMode;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Statement;
@@ -22,14 +23,6 @@ import org.springframework.orm.jpa.EntityManagerHolder;
  * request, and returns them from its cache. The caller still uses them, so whatever has not changed is left alone.
  */
 final class StaleEntities {
-    /** The values of {@code mortise.stale-entities}. */
-    enum Mode {
-        UNSET,
-        REFRESH,
-        FAIL,
-        OFF
-    }
-
     /** Every locked call reads them all. */
     private static final int MOST_ENTITIES = 500;
 
@@ -40,7 +33,7 @@ final class StaleEntities {
 
     private StaleEntities() {}
 
-    static void refresh(LockedMethod method, EntityManagerHolder holder, Mode mode, boolean joins) {
+    static void refresh(LockedMethod method, EntityManagerHolder holder, StaleMode mode, boolean joins) {
         if (!(holder.getEntityManager().getDelegate() instanceof SessionImplementor session)) {
             StaleReads.warn(method, "the JPA provider is not Hibernate");
             return;
@@ -73,7 +66,7 @@ final class StaleEntities {
             }
         });
         for (CachedEntity entity : all) {
-            if (entity.ignoreOwnWrites(mode == Mode.FAIL)) {
+            if (entity.ignoreOwnWrites(mode == StaleMode.FAIL)) {
                 StaleReads.warn(method, "this transaction has written the row of " + entity + ", which differs");
             }
         }
@@ -84,7 +77,7 @@ final class StaleEntities {
         }
         for (CachedEntity entity : changed) {
             boolean certain = !entity.mayHaveCallersState() || entity.hasNewVersion() || entity.changedCollection;
-            if (certain && (mode == Mode.FAIL || entity.conflicts())) {
+            if (certain && (mode == StaleMode.FAIL || entity.conflicts())) {
                 throw new OptimisticLockingFailureException(method + ": " + entity.describeChange()
                         + " was read before the lock, and another holder or a bulk statement has changed it since; repeat the"
                         + " request, or read the entity inside the method");
@@ -110,7 +103,7 @@ final class StaleEntities {
                             method, "a collection has changed, and reading it could discard the caller's state");
                 }
             }
-            if (mode == Mode.UNSET && (mayReload || entity.deleted || !entity.newValues.isEmpty())) {
+            if (mode == StaleMode.UNSET && (mayReload || entity.deleted || !entity.newValues.isEmpty())) {
                 method.warnOnce(
                         "has refreshed entities that were read before its lock. That replaces a filtered collection"
                                 + " with the whole one, and a new @Version no longer guards earlier checks. Set"

@@ -1,5 +1,6 @@
 package dev.mortise.lock.spring;
 
+import dev.mortise.lock.spring.MortiseProperties.StaleMode;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.List;
@@ -26,9 +27,9 @@ final class StaleReads {
     private record Join(LockedMethod method, @Nullable Integer isolation) {}
 
     private final Set<Join> inspected = ConcurrentHashMap.newKeySet();
-    private final StaleEntities.Mode mode;
+    private final StaleMode mode;
 
-    StaleReads(StaleEntities.Mode mode) {
+    StaleReads(StaleMode mode) {
         this.mode = mode;
     }
 
@@ -42,7 +43,7 @@ final class StaleReads {
             if (HAS_JDBC && firstJoin && resource instanceof ConnectionHolder holder) {
                 // Spring reflects on this bean, so no signature may name an optional class.
                 warnOfSnapshot(method, holder::getConnection);
-            } else if (HAS_JPA && mode != StaleEntities.Mode.OFF && resource instanceof EntityManagerHolder holder) {
+            } else if (HAS_JPA && mode != StaleMode.OFF && resource instanceof EntityManagerHolder holder) {
                 if (HAS_HIBERNATE) {
                     StaleEntities.refresh(method, holder, mode, joins);
                 } else {

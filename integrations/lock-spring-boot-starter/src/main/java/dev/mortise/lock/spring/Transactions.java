@@ -94,9 +94,9 @@ final class Transactions implements BeanPostProcessor, TransactionExecutionListe
     /** Rolls back a transaction that began under a lock, if the lease is lost. It runs after all synchronizations. */
     @Override
     public void beforeCommit(TransactionExecution transaction) {
-        CurrentLease.all().forEach(Lease::ensureHeld);
+        CallFrame.allLeases().forEach(Lease::ensureHeld);
         if (!transaction.isReadOnly()) {
-            LostChanges.requireNone();
+            LostChanges.requireNone(Snapshot::bound);
         }
     }
 
