@@ -115,9 +115,10 @@ class FileFenceTest {
         byte[] content = new byte[LARGE + 1];
         new Random(1).nextBytes(content);
         Files.write(file, content);
-        Process process = java("-Xmx32m", ManyThreads.class.getName(), file.toString());
-        assertThat(process.getErrorStream()).asString(UTF_8).doesNotContain("OutOfMemoryError");
-        assertThat(process.waitFor()).isZero();
+        try (ChildJvm writers = ChildJvm.start(List.of("-Xmx32m"), ManyThreads.class, file.toString())) {
+            assertThat(writers.finish(Duration.ofMinutes(2))).isZero();
+            assertThat(writers.output()).doesNotContain("OutOfMemoryError");
+        }
         assertThat(Arrays.mismatch(Files.readAllBytes(file), content)).isEqualTo(-1);
     }
 
@@ -185,8 +186,7 @@ class FileFenceTest {
     void aKilledOrPausedWriterLeavesAWholeFileAndBlocksNobody() throws Exception {
         for (long token = 2; token < 26; token += 2) {
             fence.replace(token - 1, new byte[0]);
-            Process writer = java(FileFenceTest.class.getName(), file.toString(), Long.toString(token));
-            try {
+            try (ChildJvm writer = ChildJvm.start(FileFenceTest.class, file.toString(), Long.toString(token))) {
                 await().atMost(Duration.ofSeconds(30))
                         .pollInterval(Duration.ofMillis(token))
                         .until(() -> Files.size(file) > 0);
@@ -198,26 +198,17 @@ class FileFenceTest {
                 assertThat(Arrays.mismatch(content, whole)).isEqualTo(-1);
                 if (paused) {
                     signal("CONT", writer);
-                    assertThat(writer.waitFor()).isEqualTo(7);
+                    assertThat(writer.finish(Duration.ofMinutes(1))).isEqualTo(7);
                 }
-                writer.waitFor();
+                writer.finish(Duration.ofMinutes(1));
                 assertThat(Arrays.mismatch(fence.read(token + 1).orElseThrow(), whole))
                         .isEqualTo(-1);
                 assertThat(sidecar()).containsExactly(Long.toString(token + 1));
-            } finally {
-                writer.destroyForcibly().waitFor();
             }
         }
     }
 
-    private static Process java(String... arguments) throws IOException {
-        ProcessBuilder builder = new ProcessBuilder(
-                System.getProperty("java.home") + "/bin/java", "-cp", "target/classes:target/test-classes");
-        Collections.addAll(builder.command(), arguments);
-        return builder.start();
-    }
-
-    private static void signal(String name, Process process) throws Exception {
+    private static void signal(String name, ChildJvm process) throws Exception {
         assertThat(new ProcessBuilder("sh", "-c", "kill -" + name + " " + process.pid())
                         .start()
                         .waitFor())

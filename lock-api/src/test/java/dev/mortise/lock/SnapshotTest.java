@@ -2,8 +2,6 @@ package dev.mortise.lock;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import java.io.File;
-import java.nio.charset.StandardCharsets;
 import java.security.Provider;
 import java.security.SecureRandomSpi;
 import java.security.Security;
@@ -46,13 +44,8 @@ class SnapshotTest {
 
     @Test
     void twoCopiesExcludeEachOther() throws Exception {
-        String java = ProcessHandle.current().info().command().orElseThrow();
-        String path =
-                System.getProperty("java.class.path") + File.pathSeparator + System.getProperty("jdk.module.path", "");
-        Process copies = new ProcessBuilder(java, "-cp", path, getClass().getName())
-                .redirectErrorStream(true)
-                .start();
-        assertThat(new String(copies.getInputStream().readAllBytes(), StandardCharsets.UTF_8))
-                .contains("second holder: false", "same reservation: false");
+        try (ChildJvm copies = ChildJvm.start(SnapshotTest.class)) {
+            assertThat(copies.rest()).contains("second holder: false", "same reservation: false");
+        }
     }
 }

@@ -3,7 +3,9 @@ package dev.mortise.examples;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.tck.Faults;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -20,7 +22,7 @@ class TutorialTest extends Programs {
     @Test
     void theReadmesProgramWritesItsFile() throws Exception {
         save("README.md", 1);
-        assertThat(new Terminal("").finish()).containsPattern("token \\d+");
+        assertThat(finish(run(""))).containsPattern("token \\d+");
         assertThat(data.resolve("report.txt")).hasContent("done");
     }
 
@@ -28,11 +30,11 @@ class TutorialTest extends Programs {
     void aPausedDepositOverwritesAnotherOnlyWithoutTheFence() throws Exception {
         Path balance = Files.writeString(data.resolve("balance.txt"), "100\n");
         save("docs/tutorial.md", 1);
-        Terminal first = new Terminal("10");
-        first.awaitBalance(100);
-        Terminal second = new Terminal("10");
-        first.finish();
-        assertThat(second.finish()).contains("The balance is 110.");
+        ChildJvm first = run("10");
+        awaitBalance(first, 100);
+        ChildJvm second = run("10");
+        finish(first);
+        assertThat(finish(second)).contains("The balance is 110.");
 
         assertThat(pausedDeposit(120)).contains("LeaseLostException");
         assertThat(balance).hasContent("121");
@@ -40,7 +42,7 @@ class TutorialTest extends Programs {
         save("docs/tutorial.md", 2);
         assertThat(pausedDeposit(121)).containsPattern("in thread \"main\" \\S+StaleTokenException");
         assertThat(balance).hasContent("131");
-        new Terminal("1").finish();
+        finish(run("1"));
         assertThat(balance).hasContent("132");
     }
 
@@ -51,50 +53,33 @@ class TutorialTest extends Programs {
     }
 
     private String pausedDeposit(int balance) throws Exception {
-        Terminal first = new Terminal("1");
-        first.awaitBalance(balance);
+        ChildJvm first = run("1");
+        awaitBalance(first, balance);
         // While SQLite's file is locked here, the holder cannot be stopped in the middle of a renewal.
         try (Connection locked =
                         DriverManager.getConnection("jdbc:sqlite:" + data.resolve("locks.db") + "?busy_timeout=30000");
                 Statement statement = locked.createStatement()) {
             statement.execute("BEGIN EXCLUSIVE");
-            first.signal("STOP");
+            Faults.signal("STOP", first.pid());
         }
-        new Terminal("10").finish();
-        first.signal("CONT");
-        return first.finish();
+        finish(run("10"));
+        Faults.signal("CONT", first.pid());
+        return finish(first);
     }
 
-    private final class Terminal {
-        private final Path output = Files.createTempFile(data, "output", null);
-        private final Process process;
+    private ChildJvm run(String amount) throws IOException {
+        ProcessBuilder java = ServerProcess.java(List.of("-Dorg.sqlite.tmpdir=" + data, "Main.java", amount));
+        return own(new ChildJvm(java.directory(data.toFile())));
+    }
 
-        Terminal(String amount) throws IOException {
-            process = ServerProcess.java(List.of("-Dorg.sqlite.tmpdir=" + data, "Main.java", amount))
-                    .directory(data.toFile())
-                    .redirectErrorStream(true)
-                    .redirectOutput(output.toFile())
-                    .start();
-            own(() -> process.destroyForcibly().waitFor());
-        }
+    private static void awaitBalance(ChildJvm program, int balance) {
+        await().atMost(PATIENCE)
+                .untilAsserted(() -> assertThat(program.output()).contains("The balance is " + balance + "."));
+    }
 
-        void awaitBalance(int balance) {
-            await().atMost(PATIENCE)
-                    .untilAsserted(() -> assertThat(output).content().contains("The balance is " + balance + "."));
-        }
-
-        void signal(String name) throws Exception {
-            assertThat(new ProcessBuilder("sh", "-c", "kill -" + name + " " + process.pid())
-                            .start()
-                            .waitFor())
-                    .isZero();
-        }
-
-        /** Ends the input, which has the effect of Enter, and returns the output. */
-        String finish() throws IOException {
-            process.getOutputStream().close();
-            await().atMost(PATIENCE).until(() -> !process.isAlive());
-            return Files.readString(output);
-        }
+    /** Ends the input, which has the effect of Enter, and returns the output. */
+    private static String finish(ChildJvm program) throws IOException {
+        program.finish(PATIENCE);
+        return program.output();
     }
 }

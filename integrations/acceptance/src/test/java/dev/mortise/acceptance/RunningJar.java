@@ -1,5 +1,6 @@
 package dev.mortise.acceptance;
 
+import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import java.net.URI;
@@ -20,17 +21,14 @@ final class RunningJar implements AutoCloseable {
     private final int port = Ports.free();
 
     void start(Path jar, String... settings) {
-        ProcessBuilder command = new ProcessBuilder(
-                Path.of(System.getProperty("java.home"), "bin", "java").toString(),
-                "-XX:TieredStopAtLevel=1",
-                "-XX:+UseSerialGC",
+        ProcessBuilder command = ChildJvm.java(List.of(
                 "-Djava.io.tmpdir=" + process.folder(),
                 "-jar",
                 jar.toString(),
                 "--server.address=127.0.0.1",
                 "--server.port=" + port,
                 "--management.endpoints.web.exposure.include=health,metrics,mortise",
-                "--management.endpoint.health.show-details=always");
+                "--management.endpoint.health.show-details=always"));
         command.command().addAll(List.of(settings));
         process.start(attempt -> command, ServerProcess.listensOn(port));
     }

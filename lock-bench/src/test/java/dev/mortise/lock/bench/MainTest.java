@@ -2,6 +2,7 @@ package dev.mortise.lock.bench;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.DefaultSignals;
 import dev.mortise.lock.Slow;
 import java.io.BufferedReader;
@@ -10,7 +11,6 @@ import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
@@ -24,16 +24,10 @@ import org.junit.jupiter.params.provider.ValueSource;
 @Slow("the benchmark")
 final class MainTest {
     private Process start(Path folder, String... words) throws Exception {
-        List<String> command = new ArrayList<>(List.of(
-                System.getProperty("java.home") + "/bin/java",
-                "-XX:TieredStopAtLevel=1",
-                "-XX:+UseSerialGC",
-                "-Djava.io.tmpdir=" + folder,
-                "-cp",
-                System.getProperty("java.class.path"),
-                Main.class.getName()));
-        command.addAll(List.of(words));
-        return DefaultSignals.start(new ProcessBuilder(command).redirectErrorStream(true));
+        ProcessBuilder java =
+                ChildJvm.java(List.of("-Djava.io.tmpdir=" + folder, "-cp", ChildJvm.CLASS_PATH, Main.class.getName()));
+        java.command().addAll(List.of(words));
+        return DefaultSignals.start(java.redirectErrorStream(true));
     }
 
     /** A few seconds are too short to level off, so only the calls and the samples are checked. */

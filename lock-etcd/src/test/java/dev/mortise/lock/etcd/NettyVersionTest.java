@@ -2,50 +2,27 @@ package dev.mortise.lock.etcd;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import io.netty.util.Version;
-import java.io.File;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
-import java.util.stream.Collectors;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 
 /** Spring Boot 3 pins Netty 4.1, while this build uses 4.2. */
 @RealTime
 class NettyVersionTest {
     @Test
-    void worksOnNetty41(@TempDir Path folder) throws Exception {
-        String classPath = Stream.concat(
-                        Stream.of("target/netty-4.1/*"),
-                        Stream.of(System.getProperty("java.class.path").split(File.pathSeparator))
-                                .filter(entry -> !new File(entry).getName().startsWith("netty-")))
-                .collect(Collectors.joining(File.pathSeparator));
-        Path output = folder.resolve("output");
-        try (EtcdServer server = new EtcdServer()) {
-            Process process = new ProcessBuilder(
-                            Path.of(System.getProperty("java.home"), "bin", "java")
-                                    .toString(),
-                            "-cp",
-                            classPath,
-                            Application.class.getName(),
-                            String.valueOf(server.port()))
-                    .redirectErrorStream(true)
-                    .redirectOutput(output.toFile())
-                    .start();
-            try {
-                assertThat(process.waitFor(2, TimeUnit.MINUTES)).isTrue();
-            } finally {
-                process.destroyForcibly();
-            }
-            assertThat(Files.readString(output)).contains("URI works on 4.1.", "JETCD works on 4.1.");
+    void worksOnNetty41() throws Exception {
+        String classPath = ChildJvm.replaceJars(ChildJvm.CLASS_PATH, "netty-", "target/netty-4.1");
+        try (EtcdServer server = new EtcdServer();
+                ChildJvm application =
+                        ChildJvm.start(List.of("-cp", classPath), Application.class, String.valueOf(server.port()))) {
+            application.finish(Duration.ofMinutes(2));
+            assertThat(application.output()).contains("URI works on 4.1.", "JETCD works on 4.1.");
         }
     }
 

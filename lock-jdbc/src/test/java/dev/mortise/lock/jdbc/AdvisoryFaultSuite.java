@@ -3,6 +3,7 @@ package dev.mortise.lock.jdbc;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.LockStoreException;
@@ -12,6 +13,7 @@ import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.tck.Faults;
 import dev.mortise.lock.tck.TcpProxy;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -233,7 +235,7 @@ abstract class AdvisoryFaultSuite {
     @Slow("rule 3.1 with client processes, and 6.4 under NETWORK_GONE; adds that the server ends the sessions")
     void theHolderIsGone() throws Exception {
         TcpProxy cutOff = fixture.proxy();
-        Map<String, Child> children = new HashMap<>();
+        Map<String, ChildJvm> children = new HashMap<>();
         Map<String, List<String>> said = new HashMap<>();
         LockBackend other = fixture.client("other");
         LockBackend late = fixture.client("late");
@@ -243,9 +245,7 @@ abstract class AdvisoryFaultSuite {
                 int port = kind.equals("cut") ? cutOff.port() : fixture.port();
                 children.put(
                         kind,
-                        Child.start(
-                                List.of(),
-                                AdvisoryHolder.class,
+                        ChildJvm.start(AdvisoryHolder.class,
                                 fixture.url(port, kind),
                                 String.join(
                                         ",",
@@ -264,7 +264,7 @@ abstract class AdvisoryFaultSuite {
                 });
                 assertThat(fixture.sessions(kind, true)).as("%s", said).hasSize(2);
             }
-            children.get("stopped").signal("STOP");
+            Faults.signal("STOP", children.get("stopped").pid());
             cutOff.requests(TcpProxy.Mode.HOLD);
             cutOff.replies(TcpProxy.Mode.HOLD);
             children.get("killed").kill();
@@ -312,7 +312,7 @@ abstract class AdvisoryFaultSuite {
             }
             // The resumed holders have lost their locks, and cannot release the new holder's.
             long back = System.nanoTime();
-            children.get("stopped").signal("CONT");
+            Faults.signal("CONT", children.get("stopped").pid());
             cutOff.heal();
             for (String kind : List.of("stopped", "cut")) {
                 List<String> rest = children.get(kind).rest();
@@ -325,12 +325,12 @@ abstract class AdvisoryFaultSuite {
                 assertThat(fixture.holds.renew(other, next.get(kind))).isTrue();
             }
         } finally {
-            children.values().forEach(Child::close);
+            children.values().forEach(ChildJvm::close);
         }
     }
 
-    private static void listen(Child child, List<String> said) throws InterruptedException {
-        for (String line = child.line(1); line != null; line = child.line(1)) {
+    private static void listen(ChildJvm child, List<String> said) {
+        for (String line = child.line(Duration.ofMillis(1)); line != null; line = child.line(Duration.ofMillis(1))) {
             said.add(line);
         }
     }

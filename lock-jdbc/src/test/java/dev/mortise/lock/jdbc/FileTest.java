@@ -8,6 +8,7 @@ import static dev.mortise.lock.jdbc.TestStore.granted;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.jdbc.internal.sqlite.SqliteDialect;
@@ -24,6 +25,7 @@ import java.sql.Connection;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -175,15 +177,14 @@ class FileTest {
         refused(() -> a.renew(List.of(grant)), true, companion, "part of the database");
         refused(() -> a.renew(List.of(grant)), false, "restart this program");
         refused(store::client, false, "restart this program");
-        try (Child child = Child.start(List.of(), Contender.class, "child", "1", store.adminUrl())) {
-            String first = child.line(30_000);
+        try (ChildJvm child = ChildJvm.start(Contender.class, "child", "1", store.adminUrl())) {
+            String first = child.line(Duration.ofSeconds(30));
             if (companion.equals("-shm")) {
                 assertThat(first).isEqualTo("READY");
-                assertThat(child.line(30_000)).startsWith("GRANT n0");
+                assertThat(child.line(Duration.ofSeconds(30))).startsWith("GRANT n0");
             } else {
                 assertThat(first).contains("stop all programs");
             }
-            child.kill();
         }
     }
 

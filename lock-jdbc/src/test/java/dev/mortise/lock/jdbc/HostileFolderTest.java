@@ -3,6 +3,7 @@ package dev.mortise.lock.jdbc;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreUri;
@@ -12,7 +13,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayDeque;
-import java.util.Arrays;
 import java.util.Deque;
 import java.util.List;
 import java.util.Map;
@@ -78,7 +78,7 @@ class HostileFolderTest {
     }
 
     private static List<String> open(Path file, String... jvmOptions) throws Exception {
-        try (Child child = Child.start(Arrays.asList(jvmOptions), Opener.class, file.toString())) {
+        try (ChildJvm child = ChildJvm.start(List.of(jvmOptions), Opener.class, file.toString())) {
             return child.rest();
         }
     }

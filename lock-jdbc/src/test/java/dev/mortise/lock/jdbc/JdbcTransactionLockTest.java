@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.RealTime;
 import java.sql.Connection;
 import java.sql.DriverManager;
@@ -615,17 +616,17 @@ class JdbcTransactionLockTest {
                 "CREATE TABLE schema_version (version INT)",
                 "INSERT INTO schema_version VALUES (0)",
                 "CREATE TABLE gate (n INT)");
-        List<Child> children = new ArrayList<>();
+        List<ChildJvm> children = new ArrayList<>();
         try {
             for (int i = 0; i < 3; i++) {
-                children.add(Child.start(List.of(), Migration.class, database.url()));
+                children.add(ChildJvm.start(Migration.class, database.url()));
             }
-            for (Child child : children) {
-                assertThat(child.line(60_000)).isEqualTo("READY");
+            for (ChildJvm child : children) {
+                assertThat(child.line(Duration.ofSeconds(60))).isEqualTo("READY");
             }
             database.execute("INSERT INTO gate VALUES (1)");
             List<String> done = new ArrayList<>();
-            for (Child child : children) {
+            for (ChildJvm child : children) {
                 done.addAll(child.rest());
             }
             List<String> expected = new ArrayList<>();
@@ -634,7 +635,7 @@ class JdbcTransactionLockTest {
             }
             assertThat(done).containsExactlyInAnyOrderElementsOf(expected);
         } finally {
-            children.forEach(Child::close);
+            children.forEach(ChildJvm::close);
         }
         try (Connection c = begin()) {
             assertThat(number(c, "SELECT version FROM schema_version")).isEqualTo(Migration.STEPS);

@@ -5,10 +5,12 @@ import static dev.mortise.lock.jdbc.TestStore.claim;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.tck.Faults;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -54,7 +56,7 @@ class ProcessTest {
         List<String> zones = List.of("Europe/Madrid", "UTC", "Pacific/Chatham");
         try (TestStore store = kind.open(folder)) {
             LockBackend client = store.client(Duration.ofSeconds(20));
-            Child[] children = new Child[lines.length];
+            ChildJvm[] children = new ChildJvm[lines.length];
             try {
                 for (int i = 0; i < children.length; i++) {
                     children[i] = start(store, zones.get(i), "c" + i);
@@ -70,14 +72,14 @@ class ProcessTest {
                             });
                     if (kill % 4 == 0) {
                         // Pause a process for longer than its lease, possibly inside a commit, and then resume it.
-                        Child stopped = children[(victim + 1) % children.length];
-                        stopped.signal("STOP");
+                        ChildJvm stopped = children[(victim + 1) % children.length];
+                        Faults.signal("STOP", stopped.pid());
                         long until = System.nanoTime() + 400_000_000;
                         await().pollInterval(Duration.ofMillis(1)).until(() -> {
                             listen(children);
                             return System.nanoTime() > until;
                         });
-                        stopped.signal("CONT");
+                        Faults.signal("CONT", stopped.pid());
                     }
                     children[victim].kill();
                     drain(children[victim]);
@@ -91,7 +93,7 @@ class ProcessTest {
                     children[victim] = start(store, zones.get(victim), "c" + victim + "-" + kill);
                 }
             } finally {
-                for (Child child : children) {
+                for (ChildJvm child : children) {
                     if (child != null) {
                         child.kill();
                         drain(child);
@@ -123,15 +125,15 @@ class ProcessTest {
         return true;
     }
 
-    private static Child start(TestStore store, String zone, String word) throws IOException {
+    private static ChildJvm start(TestStore store, String zone, String word) throws IOException {
         List<String> arguments = new ArrayList<>(List.of(word, String.valueOf(NAMES)));
         arguments.addAll(store.arguments());
-        return Child.start(List.of("-Duser.timezone=" + zone), Contender.class, arguments.toArray(String[]::new));
+        return ChildJvm.start(List.of("-Duser.timezone=" + zone, "-cp", ChildJvm.CLASS_PATH), Contender.class, arguments.toArray(String[]::new));
     }
 
-    private void listen(Child[] children) throws InterruptedException {
+    private void listen(ChildJvm[] children) {
         for (int i = 0; i < children.length; i++) {
-            String line = children[i].line(1);
+            String line = children[i].line(Duration.ofMillis(1));
             if (line != null) {
                 note(line);
                 lines[i]++;
@@ -139,7 +141,7 @@ class ProcessTest {
         }
     }
 
-    private void drain(Child child) throws InterruptedException {
+    private void drain(ChildJvm child) throws IOException {
         child.rest().forEach(this::note);
     }
 

@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 import com.mongodb.client.MongoClient;
 import com.mongodb.client.MongoClients;
 import dev.mortise.lock.Certificates;
+import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
@@ -51,23 +52,18 @@ class SrvTest {
             trust.store(out, new char[0]);
         }
         int port = Ports.free();
-        Path log = folder.resolve("log");
-        Process scenario = ServerProcess.java(List.of(
-                        "-Djava.naming.provider.url=dns://" + DNS + ":" + port,
-                        "-Djdk.net.hosts.file=" + Files.writeString(folder.resolve("hosts"), "127.0.0.1 " + HOST),
-                        "-Djavax.net.ssl.trustStore=" + folder.resolve("trust"),
-                        SrvTest.class.getName(),
-                        Integer.toString(port),
-                        certificates.both("elsewhere").toString(),
-                        certificates.pem("ca").toString()))
-                .redirectErrorStream(true)
-                .redirectOutput(log.toFile())
-                .start();
-        try {
-            await().atMost(LONG.multipliedBy(3)).until(() -> !scenario.isAlive());
-            assertThat(scenario.exitValue()).as(Files.readString(log)).isZero();
-        } finally {
-            scenario.destroy();
+        ProcessBuilder command = ServerProcess.java(List.of(
+                "-Djava.naming.provider.url=dns://" + DNS + ":" + port,
+                "-Djdk.net.hosts.file=" + Files.writeString(folder.resolve("hosts"), "127.0.0.1 " + HOST),
+                "-Djavax.net.ssl.trustStore=" + folder.resolve("trust"),
+                SrvTest.class.getName(),
+                Integer.toString(port),
+                certificates.both("elsewhere").toString(),
+                certificates.pem("ca").toString()));
+        try (ChildJvm scenario = new ChildJvm(command)) {
+            assertThat(scenario.finish(LONG.multipliedBy(3)))
+                    .as(scenario.output())
+                    .isZero();
         }
     }
 

@@ -3,15 +3,13 @@ package dev.mortise.lock.redis;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.Certificates;
+import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.Slow;
-import java.io.File;
-import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -87,33 +85,20 @@ class JedisVersionTest {
         Path jars = Path.of("target", "jedis", version);
         assertThat(jars.resolve("jedis-" + version + ".jar")).exists();
         // The version's directory comes first, so that a commons-pool2 in it replaces ours.
-        String classPath = Stream.concat(
-                        Stream.of(jars + File.separator + "*"),
-                        Stream.of(System.getProperty("java.class.path").split(File.pathSeparator))
-                                .filter(entry -> !new File(entry).getName().startsWith("jedis-")))
-                .collect(Collectors.joining(File.pathSeparator));
-        Path output = folder.resolve(version + ".txt");
-        Process process = new ProcessBuilder(
-                        Path.of(System.getProperty("java.home"), "bin", "java").toString(),
-                        "-XX:TieredStopAtLevel=1",
-                        "-cp",
-                        classPath,
-                        JedisApplication.class.getName(),
-                        routes,
-                        String.valueOf(server.port()),
-                        String.valueOf(sentinel.port()),
-                        String.valueOf(cluster.masters.get(0).port()),
-                        "rediss://localhost:" + tlsPort,
-                        certificates.pem("ca").toString())
-                .redirectErrorStream(true)
-                .redirectOutput(output.toFile())
-                .start();
-        try {
-            assertThat(process.waitFor(3, TimeUnit.MINUTES)).isTrue();
-        } finally {
-            process.destroyForcibly();
+        String classPath = ChildJvm.replaceJars(ChildJvm.CLASS_PATH, "jedis-", jars.toString());
+        try (ChildJvm application = ChildJvm.start(
+                List.of("-cp", classPath),
+                JedisApplication.class,
+                routes,
+                String.valueOf(server.port()),
+                String.valueOf(sentinel.port()),
+                String.valueOf(cluster.masters.get(0).port()),
+                "rediss://localhost:" + tlsPort,
+                certificates.pem("ca").toString())) {
+            assertThat(application.finish(Duration.ofMinutes(3)))
+                    .as(application.output())
+                    .isZero();
+            return application.rest();
         }
-        assertThat(process.exitValue()).as(Files.readString(output)).isZero();
-        return Files.readAllLines(output);
     }
 }

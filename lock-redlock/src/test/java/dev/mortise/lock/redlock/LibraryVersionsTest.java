@@ -2,21 +2,17 @@ package dev.mortise.lock.redlock;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreUri;
 import io.netty.util.Version;
-import java.io.File;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.TimeUnit;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.redisson.Redisson;
@@ -37,38 +33,21 @@ class LibraryVersionsTest {
         "redisson-3.49, netty-4.1, Redisson 3.49.0 is not supported; use Redisson 3.52 or 4",
         "'', netty-missing, use Redisson 3.52 or 4"
     })
-    void locksOrNamesTheVersionNeeded(String redisson, String netty, String says, @TempDir Path folder)
-            throws Exception {
-        List<String> classPath =
-                new ArrayList<>(List.of(System.getProperty("java.class.path").split(File.pathSeparator, -1)));
+    void locksOrNamesTheVersionNeeded(String redisson, String netty, String says) throws Exception {
+        String classPath = ChildJvm.CLASS_PATH;
         for (String other : List.of(redisson, netty)) {
             if (!other.isEmpty()) {
                 String prefix = other.substring(0, other.indexOf('-') + 1);
-                classPath.removeIf(entry -> new File(entry).getName().startsWith(prefix));
-                classPath.add("target/versions/" + other + "/*");
+                classPath = ChildJvm.replaceJars(classPath, prefix, "target/versions/" + other);
             }
         }
-        Path output = folder.resolve("output");
         try (Deployment three = new Deployment(3)) {
             three.initialise();
-            Process process = new ProcessBuilder(
-                            Path.of(System.getProperty("java.home"), "bin", "java")
-                                    .toString(),
-                            "-XX:TieredStopAtLevel=1",
-                            "-cp",
-                            String.join(File.pathSeparator, classPath),
-                            Application.class.getName(),
-                            three.direct())
-                    .redirectErrorStream(true)
-                    .redirectOutput(output.toFile())
-                    .start();
-            try {
-                assertThat(process.waitFor(2, TimeUnit.MINUTES)).isTrue();
-            } finally {
-                process.destroyForcibly();
+            try (ChildJvm application = ChildJvm.start(List.of("-cp", classPath), Application.class, three.direct())) {
+                application.finish(Duration.ofMinutes(2));
+                assertThat(application.output()).contains(says);
             }
         }
-        assertThat(Files.readString(output)).contains(says);
     }
 
     static final class Application {

@@ -46,17 +46,13 @@ final class ReleasedBuild {
         Path source = Path.of("src/test/java", type.getName().replace('.', '/') + ".java");
         run(
                 "the application may use released API only",
-                jdkTool("javac"),
+                Path.of(System.getProperty("java.home"), "bin", "javac").toString(),
                 "-proc:none",
                 "-cp",
                 releasedClassPath(),
                 "-d",
                 "application",
                 source.toAbsolutePath().toString());
-    }
-
-    static String jdkTool(String name) {
-        return Path.of(System.getProperty("java.home"), "bin", name).toString();
     }
 
     Path sources() {

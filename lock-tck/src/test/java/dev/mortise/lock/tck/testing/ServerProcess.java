@@ -1,5 +1,6 @@
 package dev.mortise.lock.tck.testing;
 
+import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.tck.Faults;
 import java.io.File;
@@ -56,20 +57,13 @@ public final class ServerProcess implements AutoCloseable {
         Runtime.getRuntime().addShutdownHook(atExit);
     }
 
-    /** The command for a server on this JVM's class path. */
+    /** The command for a server on this JVM's class path, made absolute because the server runs in its folder. */
     public static ProcessBuilder java(List<String> arguments) {
-        String classPath = Stream.of(System.getProperty("java.class.path").split(File.pathSeparator, -1))
+        String classPath = Stream.of(ChildJvm.CLASS_PATH.split(File.pathSeparator, -1))
                 .map(entry -> Path.of(entry).toAbsolutePath().toString())
                 .collect(Collectors.joining(File.pathSeparator));
-        ProcessBuilder builder = new ProcessBuilder(
-                Path.of(System.getProperty("java.home"), "bin", "java").toString(),
-                "-XX:TieredStopAtLevel=1",
-                "-XX:+UseSerialGC",
-                "-XX:-UsePerfData",
-                "-cp",
-                classPath);
+        ProcessBuilder builder = ChildJvm.java(List.of("-cp", classPath));
         builder.command().addAll(arguments);
-        builder.environment().remove("JAVA_TOOL_OPTIONS");
         return builder;
     }
 
