@@ -8,12 +8,10 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.internal.engine.EngineContents;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
-import dev.mortise.lock.spi.Consistency;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
-import dev.mortise.lock.spi.StoreEvent;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -53,7 +51,6 @@ class LockClientTest {
         final LockBackend store;
         final AtomicInteger acquiring = new AtomicInteger();
         final AtomicInteger mostAcquiring = new AtomicInteger();
-        final AtomicInteger acquires = new AtomicInteger();
         final Semaphore mayRelease = new Semaphore(Integer.MAX_VALUE);
         final Semaphore mayRenew = new Semaphore(Integer.MAX_VALUE);
         final boolean waits;
@@ -66,20 +63,11 @@ class LockClientTest {
 
         @Override
         public Guarantees guarantees() {
-            return waits
-                    ? Guarantees.builder(Consistency.BEST_EFFORT)
-                            .exclusionSurvives(StoreEvent.RELEASE_AND_EXPIRY)
-                            .tokensSurvive(StoreEvent.RELEASE_AND_EXPIRY)
-                            .leases(Duration.ofMillis(10), Duration.ofDays(1), Duration.ofMillis(1))
-                            .freedWithin(lease -> lease)
-                            .fair(true)
-                            .build()
-                    : store.guarantees();
+            return (waits ? ChangedBackend.declaring(store, g -> g.fair(true)) : store).guarantees();
         }
 
         @Override
         public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
-            acquires.incrementAndGet();
             mostAcquiring.accumulateAndGet(acquiring.incrementAndGet(), Math::max);
             try {
                 long end = System.nanoTime() + Math.min(patience.toSeconds(), 3600) * 1_000_000_000L;

@@ -75,7 +75,7 @@ class ScheduleTest extends VirtualTimeProperty {
             random = new SplittableRandom(seed);
             boolean fair = seed % 2 == 0;
             for (int i = 0; i < 3; i++) {
-                clients.add(new SimulatedClient(i, world, fair ? new TurnsTest.Fair(store, false) : store));
+                clients.add(new SimulatedClient(i, world, fair ? TurnsTest.fair(store, false) : store));
             }
         }
 
@@ -247,8 +247,7 @@ class ScheduleTest extends VirtualTimeProperty {
         }
 
         private void release(Known known) {
-            CompletableFuture<Boolean> unused =
-                    known.client.engine.release(holdOf(known.lease), task -> world.schedule(Duration.ZERO, task));
+            known.client.engine.release(holdOf(known.lease), task -> world.schedule(Duration.ZERO, task));
         }
 
         private void say(String what) {

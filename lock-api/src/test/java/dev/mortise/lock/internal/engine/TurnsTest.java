@@ -5,6 +5,7 @@ import static dev.mortise.lock.internal.engine.SimulatedClient.holdOf;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.mortise.lock.ChangedBackend;
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
@@ -16,16 +17,10 @@ import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.engine.SimulatedClient.Fate;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
-import dev.mortise.lock.spi.Consistency;
 import dev.mortise.lock.spi.Grant;
-import dev.mortise.lock.spi.Guarantees;
-import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.LockBackend;
-import dev.mortise.lock.spi.Renewal;
-import dev.mortise.lock.spi.StoreEvent;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
@@ -33,6 +28,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -326,7 +322,7 @@ class TurnsTest {
         List<CompletableFuture<Optional<Lease>>> queue = queue(a, all(2));
         Lease first = lease(queue.get(0));
         world.schedule(Duration.ofMillis(1), () -> {
-            CompletableFuture<Boolean> unused = releaseAsync(a, first);
+            releaseAsync(a, first);
         });
         assertThatThrownBy(first::detach)
                 .isInstanceOf(IllegalStateException.class)
@@ -373,7 +369,7 @@ class TurnsTest {
     /** With {@code claimPerLease}, each lease has its own claim and that claim's token. */
     @Test
     void noTurnWithClaimPerLease() {
-        SimulatedClient client = new SimulatedClient(2, world, new Fair(store, true));
+        SimulatedClient client = new SimulatedClient(2, world, fair(store, true));
         List<CompletableFuture<Optional<Lease>>> queue = queue(client, all(8));
         for (int i = 0; i < 8; i++) {
             Lease lease = lease(queue.get(i));
@@ -394,7 +390,7 @@ class TurnsTest {
      */
     @Test
     void earlyReleaseAcquiresForTheNextWaiter() {
-        SimulatedClient client = new SimulatedClient(2, world, new Fair(store, true));
+        SimulatedClient client = new SimulatedClient(2, world, fair(store, true));
         List<CompletableFuture<Optional<Lease>>> queue = queue(client, all(4));
         int calls = client.calls;
         for (int i = 0; i < 2; i++) {
@@ -418,7 +414,7 @@ class TurnsTest {
      */
     @Test
     void waiterJoinsTheStoreQueueAtTheLastTurn() {
-        SimulatedClient client = new SimulatedClient(2, world, new Fair(store, false));
+        SimulatedClient client = new SimulatedClient(2, world, fair(store, false));
         List<CompletableFuture<Optional<Lease>>> queue = queue(client, all(6));
         int calls = client.calls;
         for (int i = 0; i < 3; i++) {
@@ -441,7 +437,7 @@ class TurnsTest {
     /** If the lock is still held when the time for turns ends, the first waiter joins the store's queue. */
     @Test
     void waiterJoinsTheStoreQueueWhenTurnsEnd() {
-        SimulatedClient client = new SimulatedClient(2, world, new Fair(store, false));
+        SimulatedClient client = new SimulatedClient(2, world, fair(store, false));
         List<CompletableFuture<Optional<Lease>>> queue = queue(client, all(2));
         int calls = client.calls;
         advance(80);
@@ -458,7 +454,7 @@ class TurnsTest {
 
     @Test
     void patienceEndsAWaitForATurn() {
-        SimulatedClient client = new SimulatedClient(2, world, new Fair(store, false));
+        SimulatedClient client = new SimulatedClient(2, world, fair(store, false));
         List<CompletableFuture<Optional<Lease>>> queue = queue(client, OPTIONS);
         Lease first = lease(queue.get(0));
         CompletableFuture<Optional<Lease>> none =
@@ -609,13 +605,16 @@ class TurnsTest {
     @Test
     void tokensThatAreTooLarge() {
         long largest = (1L << 61) - 1;
-        Tokens tokens = new Tokens(store, largest);
-        SimulatedClient client = new SimulatedClient(3, world, tokens);
+        AtomicLong token = new AtomicLong(largest);
+        SimulatedClient client = new SimulatedClient(3, world, ChangedBackend.of(store, "acquire", attempt -> {
+            Grant grant = ((Attempt) attempt).grant().orElseThrow();
+            return Attempt.granted(grant.claim().granted(grant.lease(), token.get(), grant.since()));
+        }));
         CompletableFuture<Optional<Lease>> future = acquire(client, OPTIONS);
         advance(10);
         assertThat(lease(future).token()).isEqualTo(Long.MAX_VALUE - 3);
         release(client, lease(future));
-        tokens.token = largest + 1;
+        token.set(largest + 1);
         CompletableFuture<Optional<Lease>> refused = acquire(client, OPTIONS);
         advance(10);
         assertThatThrownBy(refused::join)
@@ -655,7 +654,11 @@ class TurnsTest {
      */
     @Test
     void threads() throws InterruptedException {
-        Counted counted = new Counted(new InMemoryBackend());
+        AtomicInteger grants = new AtomicInteger();
+        LockBackend counted = ChangedBackend.of(new InMemoryBackend(), "acquire", attempt -> {
+            ((Attempt) attempt).grant().ifPresent(grant -> grants.incrementAndGet());
+            return attempt;
+        });
         int many = 16;
         int rounds = 200;
         AtomicBoolean inside = new AtomicBoolean();
@@ -693,109 +696,14 @@ class TurnsTest {
             }
             assertThat(failures).isEmpty();
             assertThat(holds.get()).isGreaterThanOrEqualTo((many - 1) * rounds);
-            assertThat(counted.grants.get() * Hold.TURNS)
-                    .as("no claim served more")
-                    .isGreaterThanOrEqualTo(holds.get());
+            assertThat(grants.get() * Hold.TURNS).as("no claim served more").isGreaterThanOrEqualTo(holds.get());
         }
         assertThat(counted.holder("n")).isEmpty();
     }
 
-    /** Forwards every call, so that a subclass can override one. */
-    private static class Forwarding implements LockBackend {
-        final LockBackend store;
-
-        Forwarding(LockBackend store) {
-            this.store = store;
-        }
-
-        @Override
-        public Guarantees guarantees() {
-            return store.guarantees();
-        }
-
-        @Override
-        public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
-            return store.acquire(claim, patience);
-        }
-
-        @Override
-        public Renewal renew(Collection<Grant> grants) {
-            return store.renew(grants);
-        }
-
-        @Override
-        public boolean release(Claim claim) {
-            return store.release(claim);
-        }
-
-        @Override
-        public Optional<Grant> adopt(Grant held, Claim heir) {
-            return store.adopt(held, heir);
-        }
-
-        @Override
-        public Optional<Holder> holder(String name) {
-            return store.holder(name);
-        }
-
-        @Override
-        public void close() {}
-    }
-
     /** Declares fairness, so that the first waiter sends a request even while its own client holds the lock. */
-    static final class Fair extends Forwarding {
-        private final boolean claimPerLease;
-
-        Fair(LockBackend store, boolean claimPerLease) {
-            super(store);
-            this.claimPerLease = claimPerLease;
-        }
-
-        @Override
-        public Guarantees guarantees() {
-            return Guarantees.builder(Consistency.BEST_EFFORT)
-                    .exclusionSurvives(StoreEvent.RELEASE_AND_EXPIRY)
-                    .tokensSurvive(StoreEvent.RELEASE_AND_EXPIRY)
-                    .leases(Duration.ofMillis(10), Duration.ofDays(1), Duration.ofMillis(1))
-                    .freedWithin(lease -> lease)
-                    .fair(true)
-                    .claimPerLease(claimPerLease)
-                    .outlivesClient(true)
-                    .build();
-        }
-    }
-
-    private static final class Tokens extends Forwarding {
-        long token;
-
-        Tokens(LockBackend store, long token) {
-            super(store);
-            this.token = token;
-        }
-
-        @Override
-        public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
-            return super.acquire(claim, patience)
-                    .grant()
-                    .map(grant -> Attempt.granted(claim.granted(grant.lease(), token, grant.since())))
-                    .orElseThrow();
-        }
-    }
-
-    private static final class Counted extends Forwarding {
-        final AtomicInteger grants = new AtomicInteger();
-
-        Counted(LockBackend store) {
-            super(store);
-        }
-
-        @Override
-        public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
-            Attempt attempt = super.acquire(claim, patience);
-            if (attempt.grant().isPresent()) {
-                grants.incrementAndGet();
-            }
-            return attempt;
-        }
+    static LockBackend fair(LockBackend store, boolean claimPerLease) {
+        return ChangedBackend.declaring(
+                store, g -> g.fair(true).claimPerLease(claimPerLease).outlivesClient(true));
     }
 }
