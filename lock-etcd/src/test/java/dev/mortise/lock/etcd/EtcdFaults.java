@@ -3,25 +3,19 @@ package dev.mortise.lock.etcd;
 import dev.mortise.lock.ClockShim;
 import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.tck.Fault;
-import dev.mortise.lock.tck.Faults;
 import dev.mortise.lock.tck.TcpProxy;
+import dev.mortise.lock.tck.testing.ClusterFaults;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Collection;
-import java.util.EnumSet;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
-import java.util.Optional;
-import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /** Injects faults into one etcd server or a cluster, and into the clients' connections. */
-class EtcdFaults implements Faults {
+class EtcdFaults extends ClusterFaults {
     /**
      * Shorter than the kit's call timeout for faults, so that a client has time to undo its request after the break.
      */
@@ -35,17 +29,13 @@ class EtcdFaults implements Faults {
 
     private final List<EtcdServer> servers;
     private final @Nullable EtcdCluster cluster;
-    private final List<TcpProxy> networks;
     private final List<DelayingProxy> delayingProxies;
-    private final List<ClockShim.Clock> clocks;
 
     /**
      * Creates the faults for these servers.
      *
      * @param cluster null for a single server
-     * @param networks the proxies between clients and servers, in the servers' order
      * @param delayingProxies the proxies that clients connect to, in front of {@code networks}
-     * @param clocks the servers' clocks, in the same order; empty if they cannot be stepped
      */
     EtcdFaults(
             List<EtcdServer> servers,
@@ -53,16 +43,15 @@ class EtcdFaults implements Faults {
             List<TcpProxy> networks,
             List<DelayingProxy> delayingProxies,
             List<ClockShim.Clock> clocks) {
+        super(networks, clocks);
         this.servers = List.copyOf(servers);
         this.cluster = cluster;
-        this.networks = List.copyOf(networks);
         this.delayingProxies = List.copyOf(delayingProxies);
-        this.clocks = List.copyOf(clocks);
     }
 
     @Override
-    public void delayReplies(Duration by) {
-        networks.forEach(each -> each.delayReplies(by));
+    protected int leader() {
+        return Objects.requireNonNull(cluster).leader();
     }
 
     /** Loses the response to a request that contains an owner, or only a lease id. */
@@ -74,13 +63,6 @@ class EtcdFaults implements Faults {
                 networks);
     }
 
-    /** Holds all requests in the proxies, before the server sees them. */
-    @Override
-    public Optional<AutoCloseable> holdUp(String name) {
-        networks.forEach(each -> each.requests(TcpProxy.Mode.HOLD));
-        return Optional.of(() -> networks.forEach(each -> each.requests(TcpProxy.Mode.PASS)));
-    }
-
     @Override
     public void heal() {
         delayReplies(Duration.ZERO);
@@ -88,40 +70,10 @@ class EtcdFaults implements Faults {
     }
 
     @Override
-    public Collection<TcpProxy> clientProxies() {
-        return networks;
-    }
-
-    @Override
-    public int restartableMembers() {
-        return cluster == null ? 0 : servers.size();
-    }
-
-    @Override
     public void restartMember(int member) {
         servers.get(member).stop();
         servers.get(member).launch();
         servers.forEach(EtcdServer::awaitHealth);
-    }
-
-    @Override
-    public Set<Fault> possible() {
-        Set<Fault> all = EnumSet.allOf(Fault.class);
-        all.removeIf(fault -> impossible().containsKey(fault.event()));
-        return all;
-    }
-
-    @Override
-    public Map<StoreEvent, String> impossible() {
-        Map<StoreEvent, String> all = new HashMap<>();
-        if (cluster == null) {
-            all.put(StoreEvent.FAILOVER, "a server that is alone has none that takes over");
-            all.put(StoreEvent.MINORITY_LOSS, "a server that is alone has no minority to lose");
-        }
-        if (clocks.isEmpty()) {
-            all.put(StoreEvent.STORE_CLOCK_STEP, "there is no C compiler (cc) for what steps the clock of a process");
-        }
-        return all;
     }
 
     @Override
@@ -152,15 +104,9 @@ class EtcdFaults implements Faults {
                 servers.forEach(each -> each.restore(old));
                 yield this::start;
             }
-            case CLOCK_FORWARD, CLOCK_BACK -> {
-                int one = cluster == null ? 0 : cluster.leader();
-                Duration hour = Duration.ofHours(1);
-                clocks.get(one).set(fault == Fault.CLOCK_FORWARD ? hour : hour.negated());
-                yield () -> clocks.get(one).set(Duration.ZERO);
-            }
             case LEADER_KILLED, LEADER_CUT_OFF, LEADER_STOPPED, MINORITY_KILLED, MINORITY_CUT_OFF ->
                 begin(fault, Objects.requireNonNull(cluster, "there is one server alone"));
-            default -> TcpProxy.begin(fault, networks);
+            default -> super.begin(fault);
         };
     }
 

@@ -5,15 +5,12 @@ import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.tck.Fault;
 import dev.mortise.lock.tck.Faults;
 import dev.mortise.lock.tck.TcpProxy;
+import dev.mortise.lock.tck.testing.ClusterFaults;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Collection;
-import java.util.EnumSet;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
@@ -24,7 +21,7 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /** Injects faults into one ZooKeeper server or an ensemble, and into the clients' connections. */
-class ZooKeeperFaults implements Faults {
+class ZooKeeperFaults extends ClusterFaults {
     /** Longer than the leader takes to expire the session of a lease that the kit renews through a fault. */
     private static final Duration NOTICED = Duration.ofSeconds(3);
 
@@ -32,30 +29,21 @@ class ZooKeeperFaults implements Faults {
 
     private final List<ZooKeeperServer> servers;
     private final @Nullable ZooKeeperCluster cluster;
-    private final List<TcpProxy> networks;
-    private final List<ClockShim.Clock> clocks;
 
-    /**
-     * Creates the faults for these servers.
-     *
-     * @param cluster null for a single server
-     * @param networks the proxies between clients and servers, in the servers' order
-     * @param clocks the servers' clocks, in the same order; empty if they cannot be stepped
-     */
+    /** {@code cluster} is null for a single server. */
     ZooKeeperFaults(
             List<ZooKeeperServer> servers,
             @Nullable ZooKeeperCluster cluster,
             List<TcpProxy> networks,
             List<ClockShim.Clock> clocks) {
+        super(networks, clocks);
         this.servers = List.copyOf(servers);
         this.cluster = cluster;
-        this.networks = List.copyOf(networks);
-        this.clocks = List.copyOf(clocks);
     }
 
     @Override
-    public void delayReplies(Duration by) {
-        networks.forEach(each -> each.delayReplies(by));
+    protected int leader() {
+        return Objects.requireNonNull(cluster).leader();
     }
 
     /**
@@ -66,21 +54,9 @@ class ZooKeeperFaults implements Faults {
         return TcpProxy.loseReplyTo(request -> request.contains(StoredLayout.ROOT), networks);
     }
 
-    /** Holds requests in the proxies, because stopping the server would also stop its expiry of sessions. */
-    @Override
-    public Optional<AutoCloseable> holdUp(String name) {
-        networks.forEach(each -> each.requests(TcpProxy.Mode.HOLD));
-        return Optional.of(() -> networks.forEach(each -> each.requests(TcpProxy.Mode.PASS)));
-    }
-
     @Override
     public void heal() {
         networks.forEach(TcpProxy::heal);
-    }
-
-    @Override
-    public Collection<TcpProxy> clientProxies() {
-        return networks;
     }
 
     /** A frame is its length in four bytes, and then a request id, which is -1 for a watch event. */
@@ -93,22 +69,10 @@ class ZooKeeperFaults implements Faults {
     }
 
     @Override
-    public int restartableMembers() {
-        return cluster == null ? 0 : servers.size();
-    }
-
-    @Override
     public void restartMember(int member) {
         servers.get(member).stop();
         servers.get(member).start();
         awaitService();
-    }
-
-    @Override
-    public Set<Fault> possible() {
-        Set<Fault> all = EnumSet.allOf(Fault.class);
-        all.removeIf(fault -> impossible().containsKey(fault.event()));
-        return all;
     }
 
     /** Returns a copy that offers only this fault to the kit. */
@@ -119,19 +83,6 @@ class ZooKeeperFaults implements Faults {
                 return Set.of(fault);
             }
         };
-    }
-
-    @Override
-    public Map<StoreEvent, String> impossible() {
-        Map<StoreEvent, String> all = new HashMap<>();
-        if (cluster == null) {
-            all.put(StoreEvent.FAILOVER, "a server that is alone has none that takes over");
-            all.put(StoreEvent.MINORITY_LOSS, "a server that is alone has no minority to lose");
-        }
-        if (clocks.isEmpty()) {
-            all.put(StoreEvent.STORE_CLOCK_STEP, "there is no C compiler (cc) for what steps the clock of a process");
-        }
-        return all;
     }
 
     @Override
@@ -166,15 +117,9 @@ class ZooKeeperFaults implements Faults {
                 }
                 yield this::start;
             }
-            case CLOCK_FORWARD, CLOCK_BACK -> {
-                int one = cluster == null ? 0 : cluster.leader();
-                Duration hour = Duration.ofHours(1);
-                clocks.get(one).set(fault == Fault.CLOCK_FORWARD ? hour : hour.negated());
-                yield () -> clocks.get(one).set(Duration.ZERO);
-            }
             case LEADER_KILLED, LEADER_CUT_OFF, LEADER_STOPPED, MINORITY_KILLED, MINORITY_CUT_OFF ->
                 begin(fault, Objects.requireNonNull(cluster, "there is one server alone"));
-            default -> TcpProxy.begin(fault, networks);
+            default -> super.begin(fault);
         };
     }
 
@@ -189,7 +134,7 @@ class ZooKeeperFaults implements Faults {
             case LEADER_STOPPED -> one.signal("STOP");
             default -> one.kill();
         }
-        int unused = all.leaderBesides(lost);
+        all.leaderBesides(lost);
         if (fault == Fault.MINORITY_CUT_OFF) {
             // Give the leader time to expire the sessions of this member's clients, which the member still serves.
             TimeUnit.NANOSECONDS.sleep(NOTICED.toNanos());
@@ -227,7 +172,7 @@ class ZooKeeperFaults implements Faults {
     private void awaitService() {
         ZooKeeperCluster all = cluster;
         if (all != null) {
-            int unused = all.leader();
+            all.leader();
             for (int i = 0; i < all.size(); i++) {
                 all.awaitMember(i);
             }
