@@ -25,7 +25,6 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
-import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
@@ -40,6 +39,7 @@ class AbsentStandbyTest {
     private static final Duration TIMEOUT = Duration.ofMillis(500);
     private static final String WAITING = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
 
+    @AutoClose
     private static PostgresServer server;
 
     @AutoClose
@@ -50,11 +50,6 @@ class AbsentStandbyTest {
     @BeforeAll
     static void start() {
         server = new PostgresServer("wal_level=replica", "max_wal_senders=4");
-    }
-
-    @AfterAll
-    static void stop() {
-        server.close();
     }
 
     @AfterEach
@@ -140,7 +135,7 @@ class AbsentStandbyTest {
         PostgresStore store = resources.add(new PostgresStore(server));
         LockBackend client = client(store, "advisory", store.role(true), server.port(), Duration.ofMinutes(5));
         loseTheStandby();
-        Future<?> unused = threads.submit(() -> acquire(client, claim("a")));
+        threads.submit(() -> acquire(client, claim("a")));
         await().until(() -> server.text("SELECT count(*) " + WAITING).equals("1"));
 
         client.close();
@@ -164,7 +159,7 @@ class AbsentStandbyTest {
         Grant detached = granted(client, claim("detached"));
         assertThat(client.advance(claim("old job"), 0, 1)).isEmpty();
         loseTheStandby();
-        Future<?> unused = threads.submit(() -> await().forever()
+        threads.submit(() -> await().forever()
                 .pollInSameThread()
                 .pollInterval(Duration.ofMillis(20))
                 .until(() -> {

@@ -28,8 +28,8 @@ import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
-import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -50,19 +50,17 @@ class AdvisoryEffectFaultTest {
     /** How late the server may be in ending the session of a closed connection. */
     private static final Duration LAG = Duration.ofSeconds(3);
 
+    @AutoClose
     private static PostgresServer server;
 
     private final ExecutorService threads = Executors.newCachedThreadPool();
+
+    @AutoClose
     private PostgresFixture fixture;
 
     @BeforeAll
     static void start() {
         server = new PostgresServer("max_locks_per_transaction=10", "max_connections=60");
-    }
-
-    @AfterAll
-    static void stop() {
-        server.close();
     }
 
     @BeforeEach
@@ -73,13 +71,9 @@ class AdvisoryEffectFaultTest {
     }
 
     @AfterEach
-    void judge() throws Exception {
+    void judge() {
         threads.shutdownNow();
-        try {
-            fixture.assertSafeHistory();
-        } finally {
-            fixture.close();
-        }
+        fixture.assertSafeHistory();
     }
 
     private void awaitNoKeys() {
@@ -275,7 +269,7 @@ class AdvisoryEffectFaultTest {
     private void undo(LockBackend client, Claim claim) {
         for (int i = 0; i < 100; i++) {
             try {
-                boolean unused = client.release(claim);
+                client.release(claim);
                 return;
             } catch (LockStoreException e) {
                 // Retry.

@@ -20,8 +20,8 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
-import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -39,6 +39,7 @@ class AdvisoryFailoverTest {
     /** The settings that let a standby connect, and that keep enough WAL for it. */
     private static final String[] SETTINGS = {"wal_level=replica", "max_wal_senders=4", "wal_keep_size=64MB"};
 
+    @AutoClose
     private static PostgresServer primary;
 
     private final ExecutorService threads = Executors.newCachedThreadPool();
@@ -49,11 +50,6 @@ class AdvisoryFailoverTest {
     @BeforeAll
     static void start() {
         primary = new PostgresServer(SETTINGS);
-    }
-
-    @AfterAll
-    static void stop() {
-        primary.close();
     }
 
     @BeforeEach
@@ -154,7 +150,7 @@ class AdvisoryFailoverTest {
                 while (held.stream().anyMatch(hold -> System.nanoTime() - hold.until < 0)) {
                     for (Hold hold : held) {
                         try {
-                            boolean unused = fixture.holds.renew(old, hold);
+                            fixture.holds.renew(old, hold);
                         } catch (LockStoreException e) {
                             // The renewal's outcome is unknown.
                         }

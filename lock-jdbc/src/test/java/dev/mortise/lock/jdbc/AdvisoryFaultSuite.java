@@ -30,6 +30,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -55,6 +56,8 @@ abstract class AdvisoryFaultSuite {
     private static final Duration TAKE = Duration.ofSeconds(2);
 
     private final ExecutorService threads = Executors.newCachedThreadPool();
+
+    @AutoClose
     private AdvisoryFixture fixture;
 
     abstract AdvisoryFixture fixture();
@@ -65,13 +68,9 @@ abstract class AdvisoryFaultSuite {
     }
 
     @AfterEach
-    void judge() throws Exception {
+    void judge() {
         threads.shutdownNow();
-        try {
-            fixture.assertSafeHistory();
-        } finally {
-            fixture.close();
-        }
+        fixture.assertSafeHistory();
     }
 
     /** Faults that end a holder's session. The kit covers broken connections and paused servers. */
@@ -170,7 +169,7 @@ abstract class AdvisoryFaultSuite {
         Future<?> renewing = threads.submit(() -> {
             while (System.nanoTime() - first.until < 0) {
                 try {
-                    boolean unused = fixture.holds.renew(holder, first);
+                    fixture.holds.renew(holder, first);
                 } catch (LockStoreException e) {
                     // The renewal's outcome is unknown.
                 }
@@ -245,7 +244,8 @@ abstract class AdvisoryFaultSuite {
                 int port = kind.equals("cut") ? cutOff.port() : fixture.port();
                 children.put(
                         kind,
-                        ChildJvm.start(AdvisoryHolder.class,
+                        ChildJvm.start(
+                                AdvisoryHolder.class,
                                 fixture.url(port, kind),
                                 String.join(
                                         ",",

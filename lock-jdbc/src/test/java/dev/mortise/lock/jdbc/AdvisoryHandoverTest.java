@@ -15,54 +15,26 @@ import dev.mortise.lock.jdbc.internal.sql.AdvisoryDialect;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
-import java.nio.file.Path;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.List;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** A hand-over frees the advisory lock and its session, while the row still excludes all waiters. */
 @ParameterizedClass
 @MethodSource("kinds")
-class AdvisoryHandoverTest {
+class AdvisoryHandoverTest extends EachKindSuite {
     private static final Duration LONG = Duration.ofMinutes(10);
 
     static Stream<TestStore.Kind> kinds() {
         return TestStore.Kind.matching(".*_ADVISORY");
-    }
-
-    @TempDir
-    Path folder;
-
-    private final ExecutorService threads = Executors.newCachedThreadPool();
-    private final TestStore.Kind kind;
-    private TestStore store;
-
-    AdvisoryHandoverTest(TestStore.Kind kind) {
-        this.kind = kind;
-    }
-
-    @BeforeEach
-    void open() {
-        store = kind.open(folder);
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        threads.shutdownNow();
-        store.close();
     }
 
     private AdvisoryDialect observer() {

@@ -9,7 +9,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
-import java.nio.file.Path;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.List;
@@ -17,10 +16,7 @@ import java.util.Map;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.provider.MethodSource;
 
@@ -28,29 +24,9 @@ import org.junit.jupiter.params.provider.MethodSource;
 @ParameterizedClass
 @MethodSource("kinds")
 @RealTime
-class AdvisoryScaleTest {
+class AdvisoryScaleTest extends EachKindSuite {
     static Stream<TestStore.Kind> kinds() {
         return TestStore.Kind.matching(".*ADVISORY");
-    }
-
-    @TempDir
-    Path folder;
-
-    private final TestStore.Kind kind;
-    private TestStore store;
-
-    AdvisoryScaleTest(TestStore.Kind kind) {
-        this.kind = kind;
-    }
-
-    @BeforeEach
-    void open() {
-        store = kind.open(folder);
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        store.close();
     }
 
     /** A client that counts the connections that it opens. */

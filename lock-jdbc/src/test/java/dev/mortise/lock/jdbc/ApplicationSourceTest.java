@@ -15,22 +15,19 @@ import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
-import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -40,41 +37,24 @@ import org.junit.jupiter.params.provider.ValueSource;
 @ParameterizedClass
 @MethodSource("kinds")
 @RealTime
-class ApplicationSourceTest {
+class ApplicationSourceTest extends EachKindSuite {
     static Stream<TestStore.Kind> kinds() {
         return TestStore.Kind.matching("POSTGRESQL|MARIADB|MYSQL|H2");
     }
 
-    @TempDir
-    Path folder;
-
-    private final TestStore.Kind kind;
-    private final List<AutoCloseable> open = new ArrayList<>();
-    private TestStore store;
-
-    ApplicationSourceTest(TestStore.Kind kind) {
-        this.kind = kind;
-    }
+    @AutoClose
+    private final Resources resources = new Resources();
 
     @BeforeEach
     void open() throws SQLException {
-        store = kind.open(folder);
         store.change("CREATE TABLE work (n INT)");
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        store.close();
-        for (AutoCloseable each : open) {
-            each.close();
-        }
     }
 
     private HikariDataSource pool(TestStore database) {
         HikariDataSource pool = new HikariDataSource();
         pool.setJdbcUrl(database.adminUrl());
         pool.setMaximumPoolSize(2);
-        open.add(pool);
+        resources.add(pool);
         return pool;
     }
 

@@ -32,9 +32,7 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
-import java.util.ArrayDeque;
 import java.util.Collections;
-import java.util.Deque;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -46,7 +44,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
 import org.apache.commons.dbcp2.BasicDataSource;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
@@ -66,7 +64,9 @@ class BorrowedConnectionTest {
         AGROAL
     }
 
-    private final Deque<AutoCloseable> open = new ArrayDeque<>();
+    @AutoClose
+    private final Resources resources = new Resources();
+
     private TestStore.Kind kind;
     private TcpProxy network;
     private DataSource pool;
@@ -76,22 +76,13 @@ class BorrowedConnectionTest {
         return kinds().flatMap(kind -> Stream.of(Pool.values()).map(pool -> Arguments.of(kind, pool)));
     }
 
-    @AfterEach
-    void close() throws Exception {
-        for (AutoCloseable each : open) {
-            each.close();
-        }
-    }
-
     /** Sessions start with settings that differ from those that Mortise needs. */
     private Map<String, String> start(TestStore.Kind kind, Pool type, String isolation) throws Exception {
         this.kind = kind;
-        store = kind.open(Path.of("unused"));
-        open.push(store);
+        store = resources.add(kind.open(Path.of("unused")));
         String url = store.adminUrl();
         String port = url.replaceFirst(".*127\\.0\\.0\\.1:(\\d+).*", "$1");
-        network = new TcpProxy(Integer.parseInt(port));
-        open.push(network);
+        network = resources.add(new TcpProxy(Integer.parseInt(port)));
         url = url.replace(":" + port, ":" + network.port());
         url += switch (kind) {
             case POSTGRESQL -> "&options=-c%20default_transaction_isolation=serializable%20-c%20synchronous_commit=off";
@@ -110,7 +101,7 @@ class BorrowedConnectionTest {
                 HikariDataSource hikari = new HikariDataSource();
                 hikari.setJdbcUrl(url);
                 hikari.setMaximumPoolSize(1);
-                open.push(hikari);
+                resources.add(hikari);
                 return hikari;
             }
             case TOMCAT -> {
@@ -122,14 +113,14 @@ class BorrowedConnectionTest {
                 tomcat.setMinIdle(1);
                 tomcat.setMaxIdle(1);
                 tomcat.setMaxActive(1);
-                open.push(tomcat::close);
+                resources.add(tomcat::close);
                 return tomcat;
             }
             case DBCP -> {
                 BasicDataSource dbcp = new BasicDataSource();
                 dbcp.setUrl(url);
                 dbcp.setMaxTotal(1);
-                open.push(dbcp);
+                resources.add(dbcp);
                 return dbcp;
             }
             case AGROAL -> {
@@ -139,7 +130,7 @@ class BorrowedConnectionTest {
                                 .transactionIntegration(new NarayanaTransactionIntegration(
                                         transactions(), new TransactionSynchronizationRegistryImple()))
                                 .connectionFactoryConfiguration(factory -> factory.jdbcUrl(url))));
-                open.push(agroal);
+                resources.add(agroal);
                 return agroal;
             }
             default -> {
@@ -148,7 +139,7 @@ class BorrowedConnectionTest {
                 c3p0.setInitialPoolSize(1);
                 c3p0.setMinPoolSize(1);
                 c3p0.setMaxPoolSize(1);
-                open.push(c3p0::close);
+                resources.add(c3p0::close);
                 return c3p0;
             }
         }
@@ -379,23 +370,21 @@ class BorrowedConnectionTest {
 
     @Test
     void behindPgBouncerTheApplicationsTransactionsStaySerializable() throws Exception {
-        PostgresServer server = new PostgresServer("default_transaction_isolation=serializable");
-        open.push(server);
+        PostgresServer server = resources.add(new PostgresServer("default_transaction_isolation=serializable"));
         PgBouncer bouncer = new PgBouncer(
                 server,
                 "pool_mode = transaction",
                 "default_pool_size = 4",
                 "server_round_robin = 1",
                 "ignore_startup_parameters = extra_float_digits");
-        open.push(bouncer);
+        resources.add(bouncer);
         server.sql("CREATE TABLE account AS SELECT 0 AS balance");
         HikariDataSource shared = new HikariDataSource();
         shared.setJdbcUrl("jdbc:postgresql://127.0.0.1:" + bouncer.port() + "/postgres?user=test&prepareThreshold=0");
-        open.push(shared);
-        LockBackend client = JdbcLocks.table(shared, Map.of(), context(Duration.ofSeconds(20)));
-        open.push(client);
+        resources.add(shared);
+        LockBackend client = resources.add(JdbcLocks.table(shared, Map.of(), context(Duration.ofSeconds(20))));
         ExecutorService threads = Executors.newCachedThreadPool();
-        open.push(threads::shutdownNow);
+        resources.add(threads::shutdownNow);
 
         Callable<Void> depositor = () -> {
             for (int i = 0; i < 40; i++) {

@@ -24,14 +24,11 @@ import java.util.Random;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.LockSupport;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -43,12 +40,10 @@ import org.junit.jupiter.params.provider.ValueSource;
  * outcome.
  */
 @RealTime
-class BusyTest {
+class BusyTest extends StoreSuite<SqliteStore> {
     private static final Duration SHORT = Duration.ofMillis(300);
     private static final Duration LONG = Duration.ofSeconds(20);
 
-    private final ExecutorService threads = Executors.newCachedThreadPool();
-    private SqliteStore store;
     private Connection outsider;
 
     @BeforeEach
@@ -56,12 +51,6 @@ class BusyTest {
         store = new SqliteStore(folder);
         store.client();
         outsider = store.sql();
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        threads.shutdownNow();
-        store.close();
     }
 
     private void begin(String kind) throws SQLException {

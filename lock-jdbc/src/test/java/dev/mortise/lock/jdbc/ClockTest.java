@@ -11,16 +11,12 @@ import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
-import java.nio.file.Path;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.List;
 import java.util.stream.Stream;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.params.Parameter;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.provider.MethodSource;
 
@@ -28,30 +24,20 @@ import org.junit.jupiter.params.provider.MethodSource;
 @ParameterizedClass
 @MethodSource("kinds")
 @RealTime
-class ClockTest {
+class ClockTest extends EachKindSuite {
     static Stream<TestStore.Kind> kinds() {
         return TestStore.Kind.matching(".*");
     }
 
-    @Parameter
-    TestStore.Kind kind;
-
     private static final long YEAR = Duration.ofDays(365).toMillis();
 
-    private TestStore store;
     private LockBackend a;
     private LockBackend b;
 
     @BeforeEach
-    void open(@TempDir Path folder) {
-        store = kind.open(folder);
+    void open() {
         a = store.client();
         b = store.client();
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        store.close();
     }
 
     /**

@@ -13,9 +13,7 @@ import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.SQLException;
 import java.sql.Statement;
-import java.util.ArrayDeque;
 import java.util.Collections;
-import java.util.Deque;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutorService;
@@ -24,7 +22,7 @@ import java.util.concurrent.Future;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
 import org.apache.commons.dbcp2.BasicDataSource;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -46,10 +44,13 @@ class FenceOwnershipTest {
     private static final String CREDIT = "UPDATE account SET cents = cents + 10 WHERE id = 2";
     private static final String IMMEDIATE = "?transaction_mode=IMMEDIATE";
 
+    @AutoClose
+    private final Resources resources = new Resources();
+
     private final JdbcFence fence = new JdbcFence();
-    private final LockClient locks = LockClient.builder(new InMemoryBackend()).build();
+    private final LockClient locks =
+            resources.add(LockClient.builder(new InMemoryBackend()).build());
     private final Lease lease = locks.lock("a").acquire();
-    private final Deque<AutoCloseable> open = new ArrayDeque<>(List.of(locks));
     private final HikariDataSource pool = new HikariDataSource();
 
     @TempDir
@@ -67,20 +68,12 @@ class FenceOwnershipTest {
     }
 
     private void start(TestStore.Kind kind, String options) throws SQLException {
-        store = kind.open(folder);
-        open.push(store);
+        store = resources.add(kind.open(folder));
         store.change("CREATE TABLE account (id int PRIMARY KEY, cents bigint NOT NULL)");
         store.change("INSERT INTO account VALUES (1, 100), (2, 0)");
         pool.setJdbcUrl(store.adminUrl() + options);
         pool.setMaximumPoolSize(1);
-        open.push(pool);
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        for (AutoCloseable each : open) {
-            each.close();
-        }
+        resources.add(pool);
     }
 
     private static int run(Connection connection, String sql) throws SQLException {
@@ -188,7 +181,7 @@ class FenceOwnershipTest {
             credit(dbcp);
         }
         var tomcat = new org.apache.tomcat.jdbc.pool.DataSource();
-        open.push(tomcat::close);
+        resources.add(tomcat::close);
         tomcat.setUrl(pool.getJdbcUrl());
         tomcat.setDriverClassName(
                 DriverManager.getDriver(pool.getJdbcUrl()).getClass().getName());

@@ -10,7 +10,6 @@ import dev.mortise.lock.Leases;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.SharedLock;
 import java.io.IOException;
-import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.ResultSet;
 import java.sql.SQLException;
@@ -27,41 +26,33 @@ import javax.sql.DataSource;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.params.Parameter;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** {@link JdbcFence#transaction} on a pool with its default settings, in a database without the fence's table. */
 @ParameterizedClass
 @MethodSource("kinds")
-class FencedTransactionTest {
+class FencedTransactionTest extends EachKindSuite {
     static Stream<TestStore.Kind> kinds() {
         return FenceIsolationTest.kinds();
     }
-
-    @Parameter
-    TestStore.Kind kind;
 
     private final JdbcFence fence = new JdbcFence();
     private final InMemoryBackend backend = new InMemoryBackend();
     private final LockClient locks = LockClient.builder(backend).build();
     private final HikariDataSource pool = new HikariDataSource();
-    private TestStore store;
 
     @BeforeEach
-    void open(@TempDir Path folder) throws SQLException {
-        store = kind.open(folder);
+    void open() throws SQLException {
         store.change("CREATE TABLE account (cents bigint NOT NULL)");
         store.change("INSERT INTO account VALUES (0)");
         pool.setJdbcUrl(store.adminUrl());
     }
 
     @AfterEach
-    void close() throws Exception {
+    void close() {
         locks.close();
         pool.close();
-        store.close();
     }
 
     private static long read(Connection c) throws SQLException {
@@ -209,13 +200,13 @@ class FencedTransactionTest {
         Lease lease = locks.lock("a").acquire();
         fence.transaction(pool, lease, FencedTransactionTest::read);
         Callable<Integer> deposit = () -> fence.transaction(pool, lease, FencedTransactionTest::deposit);
-        ExecutorService threads = Executors.newFixedThreadPool(4);
+        ExecutorService four = Executors.newFixedThreadPool(4);
         try {
-            for (Future<Integer> done : threads.invokeAll(Collections.nCopies(40, deposit))) {
+            for (Future<Integer> done : four.invokeAll(Collections.nCopies(40, deposit))) {
                 assertThat(done.get()).isOne();
             }
         } finally {
-            threads.shutdownNow();
+            four.shutdownNow();
         }
         assertThat(cents()).isEqualTo(40);
     }

@@ -31,7 +31,6 @@ import java.util.Map;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -39,20 +38,13 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The SQLite file is deleted, moved or replaced while clients use it, or is unsuitable for locks. */
-class FileTest {
+class FileTest extends StoreSuite<SqliteStore> {
     @TempDir
     Path folder;
-
-    private SqliteStore store;
 
     @BeforeEach
     void open() {
         store = new SqliteStore(folder);
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        store.close();
     }
 
     private static void refused(ThrowingCallable call, boolean effect, String... words) {

@@ -33,7 +33,7 @@ import java.util.Map;
 import java.util.ServiceLoader;
 import java.util.concurrent.TimeUnit;
 import org.h2.jdbcx.JdbcDataSource;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -41,15 +41,11 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests which H2 databases are accepted, the advice for refused ones, and the guarantees. */
 class H2ProviderTest {
+    @AutoClose
     private final H2Store store = new H2Store();
 
     @TempDir
     Path folder;
-
-    @AfterEach
-    void close() throws Exception {
-        store.close();
-    }
 
     private LockBackend open(String url, Map<String, String> options) {
         return store.opened(new H2Provider().open(StoreUri.parse(url, options), context(CALL_TIMEOUT)));

@@ -19,20 +19,15 @@ import java.sql.SQLFeatureNotSupportedException;
 import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Late writes and late reads are refused by the resource itself. */
-class JdbcFenceTest {
+class JdbcFenceTest extends StoreSuite<SqliteStore> {
     private final JdbcFence fence = new JdbcFence();
-    private final ExecutorService threads = Executors.newCachedThreadPool();
-    private SqliteStore store;
     private String url;
 
     @BeforeEach
@@ -45,12 +40,6 @@ class JdbcFenceTest {
             s.execute("CREATE TABLE account (id INTEGER PRIMARY KEY, cents INTEGER NOT NULL)");
             s.execute("INSERT INTO account VALUES (1, 100)");
         }
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        threads.shutdownNow();
-        store.close();
     }
 
     private Connection begin() throws SQLException {

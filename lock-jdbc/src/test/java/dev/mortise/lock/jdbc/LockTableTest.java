@@ -11,7 +11,6 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
-import java.nio.file.Path;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.List;
@@ -19,39 +18,16 @@ import java.util.Map;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** The options {@code table} and {@code create-table}, and pruning. */
 @ParameterizedClass
 @MethodSource("kinds")
-class LockTableTest {
+class LockTableTest extends EachKindSuite {
     static Stream<TestStore.Kind> kinds() {
         return TestStore.Kind.matching(".*");
-    }
-
-    @TempDir
-    Path folder;
-
-    private final TestStore.Kind kind;
-    private TestStore store;
-
-    LockTableTest(TestStore.Kind kind) {
-        this.kind = kind;
-    }
-
-    @BeforeEach
-    void open() {
-        store = kind.open(folder);
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        store.close();
     }
 
     private long prune(Duration unusedFor) {

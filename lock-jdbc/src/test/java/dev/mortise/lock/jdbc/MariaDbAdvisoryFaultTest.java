@@ -25,7 +25,7 @@ import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
-import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
@@ -40,16 +40,12 @@ class MariaDbAdvisoryFaultTest extends AdvisoryFaultSuite {
     /** How late the server may be in ending the session of a closed connection. */
     private static final Duration LAG = Duration.ofSeconds(3);
 
+    @AutoClose
     private static MariaDbServer server;
 
     @BeforeAll
     static void start() {
         server = new MariaDbServer();
-    }
-
-    @AfterAll
-    static void stop() {
-        server.close();
     }
 
     @Override

@@ -31,13 +31,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
-import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -45,24 +43,18 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests strategy {@code advisory} on MariaDB: keys, waiting, and lost sessions. */
-class MariaDbAdvisoryTest {
+class MariaDbAdvisoryTest extends StoreSuite<MariaDbStore> {
     private static final Duration LONG = Duration.ofSeconds(20);
 
+    @AutoClose
     private static MariaDbServer server;
 
-    private final ExecutorService threads = Executors.newCachedThreadPool();
-    private MariaDbStore store;
     private LockBackend client;
     private LockBackend rival;
 
     @BeforeAll
     static void start() {
         server = new MariaDbServer();
-    }
-
-    @AfterAll
-    static void end() {
-        server.close();
     }
 
     @BeforeEach
@@ -73,9 +65,9 @@ class MariaDbAdvisoryTest {
     }
 
     @AfterEach
-    void close() throws Exception {
-        threads.shutdownNow();
-        store.close();
+    @Override
+    void closeStore() throws Exception {
+        super.closeStore();
         assertThat(threads.awaitTermination(30, TimeUnit.SECONDS)).isTrue();
     }
 

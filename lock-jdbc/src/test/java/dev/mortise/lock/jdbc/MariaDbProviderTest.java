@@ -37,7 +37,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.ServiceLoader;
 import java.util.TreeMap;
-import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -52,6 +52,7 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
     private static Certificates certificates;
 
     /** A server with a binary log and TLS. Tests that change its settings restore them. */
+    @AutoClose
     private static MariaDbServer server;
 
     MariaDbProviderTest() {
@@ -84,11 +85,6 @@ class MariaDbProviderTest extends ServerProviderSuite<MariaDbStore> {
                 "--ssl-ca=" + certificates.pem("ca"),
                 "--ssl-cert=" + certificates.pem("server"),
                 "--ssl-key=" + certificates.key("server"));
-    }
-
-    @AfterAll
-    static void end() {
-        server.close();
     }
 
     /** ServiceLoader finds the provider with its options and guarantees. The default strategy is {@code advisory}. */

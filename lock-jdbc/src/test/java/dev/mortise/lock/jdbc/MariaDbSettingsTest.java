@@ -34,8 +34,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TimeZone;
 import javax.sql.DataSource;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -46,31 +45,20 @@ import org.junit.jupiter.params.provider.ValueSource;
  * Locks work under any settings of a MariaDB server, session or pool. Also counts each operation's statements at the
  * server.
  */
-class MariaDbSettingsTest {
+class MariaDbSettingsTest extends StoreSuite<MariaDbStore> {
     /** The server runs in a time zone with daylight saving. */
+    @AutoClose
     private static MariaDbServer server;
-
-    private MariaDbStore store;
 
     @BeforeAll
     static void start() {
         server = new MariaDbServer(Map.of("TZ", "America/St_Johns"), "--lower-case-table-names=1");
     }
 
-    @AfterAll
-    static void end() {
-        server.close();
-    }
-
     @BeforeEach
     void open() {
         store = new MariaDbStore(server, "table");
         store.client();
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        store.close();
     }
 
     private LockBackend open(String options, String strategy) {

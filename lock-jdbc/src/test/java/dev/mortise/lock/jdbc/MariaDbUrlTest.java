@@ -11,43 +11,19 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreUri;
-import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** The URLs of MariaDB and MySQL. */
 @ParameterizedClass
 @MethodSource("kinds")
-class MariaDbUrlTest {
+class MariaDbUrlTest extends EachKindSuite {
     static Stream<TestStore.Kind> kinds() {
         return TestStore.Kind.matching("MARIADB|MYSQL");
-    }
-
-    @TempDir
-    Path folder;
-
-    private final TestStore.Kind kind;
-    private TestStore store;
-
-    MariaDbUrlTest(TestStore.Kind kind) {
-        this.kind = kind;
-    }
-
-    @BeforeEach
-    void open() {
-        store = kind.open(folder);
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        store.close();
     }
 
     private LockBackend open(String url, Map<String, String> options) {

@@ -10,7 +10,6 @@ import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.LockBackend;
-import java.nio.file.Path;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -18,44 +17,19 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CyclicBarrier;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** Marks share the lock table without affecting locks, and a listing treats its prefix as text. */
 @ParameterizedClass
 @MethodSource("kinds")
-class MarksAndListingTest {
+class MarksAndListingTest extends EachKindSuite {
     static Stream<TestStore.Kind> kinds() {
         return TestStore.Kind.matching(".*");
-    }
-
-    @TempDir
-    Path folder;
-
-    private final TestStore.Kind kind;
-    private TestStore store;
-
-    MarksAndListingTest(TestStore.Kind kind) {
-        this.kind = kind;
-    }
-
-    @BeforeEach
-    void open() {
-        store = kind.open(folder);
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        store.close();
     }
 
     private static long mark(LockBackend client, String name) {
@@ -146,26 +120,21 @@ class MarksAndListingTest {
     void oneOfSimultaneousCallersCreatesOrRaisesAMark() throws Exception {
         List<LockBackend> clients = List.of(store.client(), store.client(), store.client());
         CyclicBarrier start = new CyclicBarrier(clients.size());
-        ExecutorService threads = Executors.newCachedThreadPool();
-        try {
-            for (int round = 0; round < 40; round++) {
-                String name = "job" + round / 2;
-                long from = round % 2;
-                List<Callable<Boolean>> calls = new ArrayList<>();
-                for (LockBackend client : clients) {
-                    calls.add(() -> {
-                        start.await();
-                        return client.advance(claim(name), from, from + 1).isEmpty();
-                    });
-                }
-                List<Boolean> won = new ArrayList<>();
-                for (Future<Boolean> call : threads.invokeAll(calls)) {
-                    won.add(call.get());
-                }
-                assertThat(won).containsOnlyOnce(true);
+        for (int round = 0; round < 40; round++) {
+            String name = "job" + round / 2;
+            long from = round % 2;
+            List<Callable<Boolean>> calls = new ArrayList<>();
+            for (LockBackend client : clients) {
+                calls.add(() -> {
+                    start.await();
+                    return client.advance(claim(name), from, from + 1).isEmpty();
+                });
             }
-        } finally {
-            threads.shutdownNow();
+            List<Boolean> won = new ArrayList<>();
+            for (Future<Boolean> call : threads.invokeAll(calls)) {
+                won.add(call.get());
+            }
+            assertThat(won).containsOnlyOnce(true);
         }
     }
 

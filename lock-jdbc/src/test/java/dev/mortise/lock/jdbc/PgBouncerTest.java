@@ -21,8 +21,8 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
-import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -34,19 +34,17 @@ import org.junit.jupiter.params.provider.ValueSource;
 class PgBouncerTest {
     private static final Duration LEASE = Duration.ofMillis(1500);
 
+    @AutoClose
     private static PostgresServer server;
 
     private final ExecutorService threads = Executors.newCachedThreadPool();
+
+    @AutoClose
     private PostgresFixture fixture;
 
     @BeforeAll
     static void start() {
         server = new PostgresServer();
-    }
-
-    @AfterAll
-    static void stop() {
-        server.close();
     }
 
     @BeforeEach
@@ -57,13 +55,9 @@ class PgBouncerTest {
     }
 
     @AfterEach
-    void judge() throws Exception {
+    void judge() {
         threads.shutdownNow();
-        try {
-            fixture.assertSafeHistory();
-        } finally {
-            fixture.close();
-        }
+        fixture.assertSafeHistory();
     }
 
     private LockBackend through(PgBouncer bouncer, String client) {

@@ -35,8 +35,6 @@ import java.util.Optional;
 import java.util.Random;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -50,12 +48,10 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests strategy {@code advisory} on PostgreSQL: keys, lost sessions and responses, waiting, and limits. */
-class PostgresAdvisoryTest {
+class PostgresAdvisoryTest extends StoreSuite<PostgresStore> {
     private static final Duration SHORT = Duration.ofMillis(600);
     private static final Duration LONG = Duration.ofSeconds(20);
 
-    private final ExecutorService threads = Executors.newCachedThreadPool();
-    private PostgresStore store;
     private LockBackend client;
     private LockBackend rival;
     private Connection admin;
@@ -69,9 +65,9 @@ class PostgresAdvisoryTest {
     }
 
     @AfterEach
-    void close() throws Exception {
-        threads.shutdownNow();
-        store.close();
+    @Override
+    void closeStore() throws Exception {
+        super.closeStore();
         assertThat(threads.awaitTermination(30, TimeUnit.SECONDS)).isTrue();
     }
 

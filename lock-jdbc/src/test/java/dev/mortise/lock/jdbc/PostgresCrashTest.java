@@ -27,23 +27,19 @@ import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
-import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
 /** The server is killed or stopped. */
 @RealTime
 class PostgresCrashTest {
+    @AutoClose
     private static PostgresServer server;
 
     @BeforeAll
     static void start() {
         server = new PostgresServer();
-    }
-
-    @AfterAll
-    static void end() {
-        server.close();
     }
 
     /**

@@ -15,23 +15,18 @@ import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The documented minimum privileges are sufficient, and errors name each missing one. */
-class PostgresRightsTest {
+class PostgresRightsTest extends StoreSuite<PostgresStore> {
+    @AutoClose
     private static PostgresServer server;
-
-    private final ExecutorService threads = Executors.newCachedThreadPool();
-    private PostgresStore store;
 
     /** Revokes all default privileges, including CONNECT. */
     @BeforeAll
@@ -40,20 +35,9 @@ class PostgresRightsTest {
         server.sql("REVOKE ALL ON DATABASE postgres FROM PUBLIC", "REVOKE ALL ON SCHEMA public FROM PUBLIC");
     }
 
-    @AfterAll
-    static void stop() {
-        server.close();
-    }
-
     @BeforeEach
     void open() {
         store = new PostgresStore(server);
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        threads.shutdownNow();
-        store.close();
     }
 
     /** Creates a role with only these privileges, whose password is its name. */

@@ -29,34 +29,22 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.TimeZone;
 import java.util.concurrent.CyclicBarrier;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import javax.sql.DataSource;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Under any settings of a PostgreSQL role, database or pool, locks either work or are refused with advice. */
-class PostgresSettingsTest {
-    private final ExecutorService threads = Executors.newCachedThreadPool();
-    private PostgresStore store;
-
+class PostgresSettingsTest extends StoreSuite<PostgresStore> {
     @BeforeEach
     void open() {
         store = new PostgresStore();
         store.client();
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        threads.shutdownNow();
-        store.close();
     }
 
     private String role(String... settings) {

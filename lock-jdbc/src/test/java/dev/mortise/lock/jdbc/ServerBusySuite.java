@@ -27,13 +27,10 @@ import java.util.List;
 import java.util.Random;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
@@ -41,7 +38,7 @@ import org.junit.jupiter.api.Test;
  * Another transaction locks rows or the table, or an administrator ends sessions. Every call of strategy {@code table}
  * must end within its timeout, and report the right outcome.
  */
-abstract class ServerBusySuite<S extends ServerStore> {
+abstract class ServerBusySuite<S extends ServerStore> extends StoreSuite<S> {
     /** The call timeout of a client whose calls are expected to time out. */
     static final Duration SHORT = Duration.ofSeconds(2);
 
@@ -51,8 +48,6 @@ abstract class ServerBusySuite<S extends ServerStore> {
     /** Longer than one statement waits for a row, so that the client has to send it again. */
     private static final Duration BLOCKED = Duration.ofMillis(1_200);
 
-    final ExecutorService threads = Executors.newCachedThreadPool();
-    final S store;
     Connection outsider;
     String user;
 
@@ -96,12 +91,6 @@ abstract class ServerBusySuite<S extends ServerStore> {
         outsider.setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED);
         outsider.setAutoCommit(false);
         user = createUser();
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        threads.shutdownNow();
-        store.close();
     }
 
     /** Runs a call that must end while the rows are still locked, long before a call timeout of {@link #LONG}. */

@@ -24,15 +24,12 @@ import java.util.List;
 import java.util.Map;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Connecting and its errors, as far as they are the same for every server with user accounts. */
-abstract class ServerProviderSuite<S extends ServerStore> {
-    S store;
-
+abstract class ServerProviderSuite<S extends ServerStore> extends StoreSuite<S> {
     ServerProviderSuite(S store) {
         this.store = store;
     }
@@ -42,11 +39,6 @@ abstract class ServerProviderSuite<S extends ServerStore> {
 
     /** Returns a part of the message for a login without a password. */
     abstract String missingPasswordMessage();
-
-    @AfterEach
-    void close() throws Exception {
-        store.close();
-    }
 
     LockBackend open(String url, Map<String, String> options) {
         return store.provider().open(StoreUri.parse(url, options), context(CALL_TIMEOUT));

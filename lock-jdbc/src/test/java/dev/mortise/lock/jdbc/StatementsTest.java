@@ -7,12 +7,10 @@ import static dev.mortise.lock.jdbc.TestStore.granted;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import dev.mortise.lock.TestAccess;
-import java.util.Map;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.TestAccess;
 import dev.mortise.lock.jdbc.internal.sqlite.SqliteDialect;
 import dev.mortise.lock.jdbc.internal.sqlite.SqliteStatements;
-import dev.mortise.lock.jdbc.internal.table.TableBackend;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -27,11 +25,8 @@ import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -39,9 +34,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** Counts each operation's statements at the SQLite driver, and checks how SQLite runs them. */
-class StatementsTest {
+class StatementsTest extends StoreSuite<SqliteStore> {
     private final List<String> sent = new ArrayList<>();
-    private SqliteStore store;
     private LockBackend client;
 
     @BeforeEach
@@ -49,11 +43,6 @@ class StatementsTest {
         store = new SqliteStore(folder);
         client = store.client(CALL_TIMEOUT, connection -> TestStore.observed(connection, sent::add));
         sent.clear();
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        store.close();
     }
 
     /**
@@ -204,7 +193,6 @@ class StatementsTest {
      */
     @Test
     void theClockIsReadUnderTheWriteLock() throws Exception {
-        ExecutorService threads = Executors.newSingleThreadExecutor();
         try (Connection writer = store.sql();
                 Connection waiter = store.sql();
                 Statement lock = writer.createStatement();
@@ -232,8 +220,6 @@ class StatementsTest {
                     .isBetween(released, System.currentTimeMillis());
             assertThat(store.number("SELECT token / 1000 FROM mortise_lock"))
                     .isBetween(released, System.currentTimeMillis());
-        } finally {
-            threads.shutdownNow();
         }
     }
 }

@@ -20,7 +20,6 @@ import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
-import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Statement;
@@ -35,11 +34,8 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Stream;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.params.Parameter;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -48,30 +44,20 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** The parts of the contract of LockBackend that the kit's rules do not cover for the strategy {@code table}. */
 @ParameterizedClass
 @MethodSource("kinds")
-class TableBackendTest {
+class TableBackendTest extends EachKindSuite {
     static Stream<TestStore.Kind> kinds() {
         return TestStore.Kind.matching("(?!.*ADVISORY).*");
     }
 
-    @Parameter
-    TestStore.Kind kind;
-
     private static final String NAME = "invoice-42";
 
-    private TestStore store;
     private LockBackend a;
     private LockBackend b;
 
     @BeforeEach
-    void open(@TempDir Path folder) {
-        store = kind.open(folder);
+    void open() {
         a = store.client();
         b = store.client();
-    }
-
-    @AfterEach
-    void close() throws Exception {
-        store.close();
     }
 
     // Acquire
