@@ -1,5 +1,16 @@
 package dev.mortise.lock.spring;
 
+import dev.mortise.lock.spring.internal.MortiseProperties;
+import dev.mortise.lock.spring.internal.call.Fences;
+import dev.mortise.lock.spring.internal.call.GracefulShutdown;
+import dev.mortise.lock.spring.internal.call.InsideTransaction;
+import dev.mortise.lock.spring.internal.call.LockInterceptor;
+import dev.mortise.lock.spring.internal.call.LockedValidator;
+import dev.mortise.lock.spring.internal.call.RunningCalls;
+import dev.mortise.lock.spring.internal.call.Transactions;
+import dev.mortise.lock.spring.internal.jpa.StaleReads;
+import dev.mortise.lock.spring.internal.method.LockedMethods;
+import dev.mortise.lock.spring.internal.store.Stores;
 import io.micrometer.observation.ObservationRegistry;
 import org.aopalliance.aop.Advice;
 import org.springframework.aop.Advisor;

@@ -9,6 +9,8 @@ import com.zaxxer.hikari.HikariDataSource;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.micrometer.LockMetrics;
+import dev.mortise.lock.spring.internal.MortiseConfigurationException;
+import dev.mortise.lock.spring.internal.MortiseProperties;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;

@@ -10,6 +10,7 @@ import dev.mortise.lock.Ports;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stakes;
 import dev.mortise.lock.micrometer.LockMetrics;
+import dev.mortise.lock.spring.internal.actuator.LocksEndpoint;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.jdbc.JdbcFence;
 import dev.mortise.lock.jdbc.StaleTokenException;
+import dev.mortise.lock.spring.internal.call.Transactions;
 import java.sql.Connection;
 import java.util.List;
 import javax.sql.DataSource;

@@ -1,0 +1,39 @@
+package dev.mortise.lock.spring.internal.call;
+
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.spring.Locked;
+import java.util.ArrayList;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** A call of a {@link Locked} method that this thread is in. */
+public record CallFrame(
+        String declaredName, List<Lease> leases, @Nullable CallFrame caller) {
+    private static final ThreadLocal<@Nullable CallFrame> INNERMOST = new ThreadLocal<>();
+
+    public static @Nullable CallFrame innermost() {
+        return INNERMOST.get();
+    }
+
+    /** The leases of all enclosing methods. */
+    static List<Lease> allLeases() {
+        List<Lease> all = new ArrayList<>();
+        for (CallFrame frame = INNERMOST.get(); frame != null; frame = frame.caller()) {
+            all.addAll(frame.leases());
+        }
+        return all;
+    }
+
+    public static void enter(String declaredName, List<Lease> leases) {
+        INNERMOST.set(new CallFrame(declaredName, leases, INNERMOST.get()));
+    }
+
+    public static void leave() {
+        CallFrame frame = INNERMOST.get();
+        if (frame == null || frame.caller() == null) {
+            INNERMOST.remove();
+        } else {
+            INNERMOST.set(frame.caller());
+        }
+    }
+}

@@ -1,0 +1,155 @@
+package dev.mortise.lock.spring.internal.call;
+
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LeaseLostException;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.ThreadLock;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.spring.internal.method.LockedMethod;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Stream;
+
+/** The locks of one method call. They are released when the call, its stage and its transaction have all finished. */
+final class CallLocks {
+    private record Held(Lease lease, Runnable release) {}
+
+    private final List<Held> held = new ArrayList<>();
+    private final AtomicInteger users = new AtomicInteger(1);
+
+    private CallLocks() {}
+
+    /** The lock of a recipe that releases it itself. */
+    static CallLocks borrowing(Lease lease) {
+        CallLocks locks = new CallLocks();
+        locks.held.add(new Held(lease, () -> {}));
+        return locks;
+    }
+
+    /** Returns all locks or none. {@code kind} is the method's, except in the retry of a job. */
+    static Optional<CallLocks> acquire(
+            LockClient client, LockedMethod method, LockedMethod.Kind kind, List<String> names)
+            throws InterruptedException {
+        long end = System.nanoTime() + Nanos.of(method.patience());
+        while (true) {
+            CallLocks locks = new CallLocks();
+            boolean keep = false;
+            try {
+                for (String name : names) {
+                    Optional<Held> one =
+                            acquire(client, method, kind, name, Duration.ofNanos(Math.max(0, end - System.nanoTime())));
+                    if (one.isEmpty()) {
+                        return Optional.empty();
+                    }
+                    locks.held.add(one.get());
+                }
+                // An earlier name can be lost during the wait for a later one.
+                if (Nanos.reached(System.nanoTime(), end)
+                        || locks.leases().stream().allMatch(Lease::isHeld)) {
+                    locks.ensureHeld();
+                    keep = true;
+                    return Optional.of(locks);
+                }
+            } finally {
+                if (!keep) {
+                    locks.done();
+                }
+            }
+        }
+    }
+
+    private static Optional<Held> acquire(
+            LockClient client, LockedMethod method, LockedMethod.Kind kind, String name, Duration patience)
+            throws InterruptedException {
+        if (kind == LockedMethod.Kind.AT_MOST_EVERY) {
+            return client.job(name).tryAcquireAtMostEvery(method.interval()).map(lease -> {
+                // The thread can re-enter the lock for as long as its transaction keeps it.
+                ThreadLock view = client.lock(name).asLock();
+                view.lockWith(lease);
+                Held held = forAnyThread(lease);
+                return new Held(lease, () -> {
+                    try {
+                        held.release().run();
+                    } finally {
+                        view.unlock();
+                    }
+                });
+            });
+        }
+        if (kind == LockedMethod.Kind.PERMITS) {
+            Optional<Lease> enclosing = Stream.concat(CallFrame.allLeases().stream(), Transactions.keptLeases())
+                    .filter(lease -> !method.returnsStage() && lease.name().startsWith(name + "#permit-"))
+                    .findFirst();
+            return enclosing.isPresent()
+                    ? enclosing.map(lease -> new Held(lease, () -> {}))
+                    : client.permits(name, method.permits())
+                            .tryAcquire(patience)
+                            .map(CallLocks::forAnyThread);
+        }
+        if (method.returnsStage()) {
+            Optional<Lease> lease = switch (kind) {
+                case READ -> client.shared(name).tryAcquireRead(patience);
+                case WRITE -> client.shared(name).tryAcquireWrite(patience);
+                default -> client.lock(name).tryAcquire(patience);
+            };
+            return lease.map(CallLocks::forAnyThread);
+        }
+        ThreadLock lock = switch (kind) {
+            case READ -> client.shared(name).readLock();
+            case WRITE -> client.shared(name).writeLock();
+            default -> client.lock(name).asLock();
+        };
+        return lock.tryLock(patience.toNanos(), TimeUnit.NANOSECONDS)
+                ? Optional.of(new Held(lock.lease(), lock::unlock))
+                : Optional.empty();
+    }
+
+    private static Held forAnyThread(Lease lease) {
+        CompletableFuture<Void> released = new CompletableFuture<>();
+        // A closing client releases a lock when its loss callbacks return, so this callback waits for the work.
+        lease.onLoss(loss -> released.join());
+        return new Held(lease, () -> {
+            try (lease) {
+                lease.ensureHeld();
+            } finally {
+                released.complete(null);
+            }
+        });
+    }
+
+    List<Lease> leases() {
+        return held.stream().map(Held::lease).toList();
+    }
+
+    void ensureHeld() {
+        leases().forEach(Lease::ensureHeld);
+    }
+
+    /** Adds a user, who must call {@link #done}. */
+    void retain() {
+        users.incrementAndGet();
+    }
+
+    /** Removes a user. After the last one it releases all locks, and returns the loss if one was lost. */
+    Optional<LeaseLostException> done() {
+        LeaseLostException lost = null;
+        if (users.decrementAndGet() == 0) {
+            for (int i = held.size() - 1; i >= 0; i--) {
+                try {
+                    held.get(i).release().run();
+                } catch (LeaseLostException e) {
+                    lost = e;
+                } catch (IllegalMonitorStateException | IllegalStateException e) {
+                    // A transaction manager has completed on another thread, or the method has released the lease.
+                    held.get(i).lease().close();
+                }
+            }
+        }
+        return Optional.ofNullable(lost);
+    }
+}

@@ -1,0 +1,201 @@
+package dev.mortise.lock.spring.internal.call;
+
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.jdbc.JdbcFence;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spring.LockBusyException;
+import dev.mortise.lock.spring.Locked;
+import dev.mortise.lock.spring.internal.MortiseConfigurationException;
+import dev.mortise.lock.spring.internal.MortiseProperties;
+import dev.mortise.lock.spring.internal.method.LockedMethod;
+import java.lang.reflect.Method;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.sql.SQLFeatureNotSupportedException;
+import java.sql.SQLTimeoutException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Function;
+import javax.sql.DataSource;
+import org.springframework.beans.factory.BeanFactory;
+import org.springframework.beans.factory.annotation.BeanFactoryAnnotationUtils;
+import org.springframework.core.env.Environment;
+import org.springframework.dao.CannotAcquireLockException;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.ConnectionHolder;
+import org.springframework.transaction.CannotCreateTransactionException;
+import org.springframework.transaction.IllegalTransactionStateException;
+import org.springframework.transaction.TransactionManager;
+import org.springframework.transaction.annotation.TransactionManagementConfigurer;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.util.ClassUtils;
+import org.springframework.util.ReflectionUtils;
+
+/** Checks the tokens of {@linkplain Locked#fenced() fenced} methods, in the database of their transaction. Thread-safe. */
+public final class Fences {
+    private static final JdbcFence FENCE = new JdbcFence();
+
+    /** Fenced readers pass one at a time, so even a call without patience must wait a little. */
+    private static final int LEAST_WAIT_SECONDS = 3;
+
+    /** Some drivers convert the timeout to an int of milliseconds. */
+    private static final int MOST_WAIT_SECONDS = 1_000_000;
+
+    private record Row(DataSource database, String name) {}
+
+    /** The fence rows that this thread's transactions have locked, and the connection holder of each. */
+    private static final ThreadLocal<Map<Row, Object>> LOCKED_ROWS = ThreadLocal.withInitial(ConcurrentHashMap::new);
+
+    private final BeanFactory beans;
+    private final Environment environment;
+    private final Function<String, LockBusyException> busy;
+    private final Map<String, DataSource> databases = new ConcurrentHashMap<>();
+
+    public Fences(BeanFactory beans, Environment environment, Function<String, LockBusyException> busy) {
+        this.beans = beans;
+        this.environment = environment;
+        this.busy = busy;
+    }
+
+    void prepareAtStartUp(LockedMethod method) {
+        try {
+            prepare(method);
+        } catch (CannotCreateTransactionException e) {
+            if (new MortiseProperties(environment).failFast()
+                    || e.getCause() instanceof SQLFeatureNotSupportedException) {
+                throw e;
+            }
+        }
+    }
+
+    /** Creates the table before the transaction begins, which on most databases cannot do that itself. */
+    void prepare(LockedMethod method) {
+        if (databases.containsKey(method.transactionManager())) {
+            return;
+        }
+        DataSource database = databaseOf(method);
+        try {
+            FENCE.createTable(database);
+        } catch (SQLException e) {
+            throw new CannotCreateTransactionException(
+                    method + " needs the table mortise_fence; check the database, or create the table in a migration"
+                            + " from the .sql file in lock-jdbc: " + e.getMessage(),
+                    e);
+        }
+        databases.put(method.transactionManager(), database);
+    }
+
+    private DataSource databaseOf(LockedMethod method) {
+        TransactionManagementConfigurer configurer =
+                beans.getBeanProvider(TransactionManagementConfigurer.class).getIfUnique();
+        TransactionManager manager = !method.transactionManager().isEmpty()
+                ? BeanFactoryAnnotationUtils.qualifiedBeanOfType(
+                        beans, TransactionManager.class, environment.resolvePlaceholders(method.transactionManager()))
+                : configurer != null
+                        ? configurer.annotationDrivenTransactionManager()
+                        : beans.getBeanProvider(TransactionManager.class).getIfUnique();
+        // The managers of JDBC, JPA and Hibernate have this getter, but no common type.
+        Method getter = manager == null ? null : ClassUtils.getMethodIfAvailable(manager.getClass(), "getDataSource");
+        if (getter != null && ReflectionUtils.invokeMethod(getter, manager) instanceof DataSource database) {
+            return database;
+        }
+        throw new MortiseConfigurationException(
+                method + " is fenced, but has no transaction manager with a DataSource",
+                "Name a JDBC or JPA transaction manager in @Transactional, or check CurrentLease's token yourself.",
+                null);
+    }
+
+    void check(LockedMethod method, List<Lease> leases, Duration patience) {
+        DataSource database = Objects.requireNonNull(databases.get(method.transactionManager()));
+        Object transaction = TransactionSynchronizationManager.getResource(database);
+        if (!TransactionSynchronizationManager.isActualTransactionActive() || transaction == null) {
+            throw new IllegalTransactionStateException(method + " is fenced, but its database has no open transaction;"
+                    + " enable transaction management, and name the method's transaction manager in @Transactional");
+        }
+        Map<Row, Object> locked = LOCKED_ROWS.get();
+        List<Row> rows =
+                leases.stream().map(lease -> new Row(database, lease.name())).toList();
+        if (rows.stream().anyMatch(row -> Jdbc.blocks(locked.getOrDefault(row, transaction), transaction))) {
+            throw new IllegalTransactionStateException(method + " would wait for its own thread, whose suspended"
+                    + " transaction has passed the fence of the same lock; join that transaction instead of using"
+                    + " REQUIRES_NEW, or remove fenced from one of the methods");
+        }
+        int seconds = (int) Math.max(LEAST_WAIT_SECONDS, Math.min(patience.toSeconds() + 1, MOST_WAIT_SECONDS));
+        new Jdbc().check(database, method, leases, seconds);
+        rows.forEach(row -> locked.put(row, transaction));
+        TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+            @Override
+            public void savepointRollback(Object savepoint) {
+                beforeCompletion();
+            }
+
+            @Override
+            public void beforeCompletion() {
+                rows.forEach(locked::remove);
+            }
+        });
+    }
+
+    /** Loaded only by applications that fence, because spring-jdbc is optional. */
+    private final class Jdbc {
+        /** One data source can lead to the databases or schemas of several tenants. */
+        static boolean blocks(Object suspended, Object current) {
+            try {
+                return !suspended.equals(current) && place(suspended).equals(place(current));
+            } catch (SQLException e) {
+                return false; // PostgreSQL has aborted the suspended transaction, and released its rows.
+            }
+        }
+
+        private static String place(Object holder) throws SQLException {
+            Connection connection = ((ConnectionHolder) holder).getConnection();
+            return connection.getMetaData().getURL() + " " + connection.getCatalog() + " " + connection.getSchema();
+        }
+
+        void check(DataSource database, LockedMethod method, List<Lease> leases, int seconds) {
+            JdbcTemplate jdbc = new JdbcTemplate(database);
+            jdbc.execute((Connection transaction) -> {
+                // H2 and SQLite have short timeouts of their own, and H2 would keep this one for the session.
+                if (!List.of("H2", "SQLite").contains(transaction.getMetaData().getDatabaseProductName())) {
+                    jdbc.setQueryTimeout(seconds);
+                }
+                for (Lease lease : leases) {
+                    try {
+                        switch (method.kind()) {
+                            case READ -> FENCE.checkRead(transaction, lease.name(), lease.token());
+                            case WRITE -> FENCE.checkWrite(transaction, lease.name(), lease.token());
+                            default -> FENCE.check(transaction, lease.name(), lease.token());
+                        }
+                    } catch (SQLException e) {
+                        throw explained(e, method + ": the fence of " + Claim.printable(lease.name()));
+                    }
+                }
+                return leases;
+            });
+        }
+
+        private SQLException explained(SQLException e, String fence) {
+            String state = String.valueOf(e.getSQLState());
+            if (e instanceof SQLTimeoutException
+                    || List.of("57014", "55P03", "70100").contains(state)
+                    || e.getErrorCode() == 1205) {
+                LockBusyException timeout = busy.apply(fence + " stayed locked by another transaction, perhaps that"
+                        + " of a paused instance; retry, and let the database end idle transactions");
+                timeout.initCause(e);
+                throw timeout;
+            }
+            if (state.equals("40001") || e.getErrorCode() == 1020 || e.getErrorCode() == 90131) {
+                throw new CannotAcquireLockException(
+                        fence + " conflicts with another holder's commit, which this"
+                                + " transaction cannot see; repeat the whole transaction. To avoid this, use READ COMMITTED, or let"
+                                + " the locked method begin the transaction",
+                        e);
+            }
+            return e;
+        }
+    }
+}

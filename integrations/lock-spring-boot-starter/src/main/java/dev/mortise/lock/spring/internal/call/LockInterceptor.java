@@ -1,0 +1,62 @@
+package dev.mortise.lock.spring.internal.call;
+
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.spring.LockBusyException;
+import dev.mortise.lock.spring.Locked;
+import dev.mortise.lock.spring.internal.jpa.StaleReads;
+import dev.mortise.lock.spring.internal.method.LockedMethod;
+import dev.mortise.lock.spring.internal.method.LockedMethods;
+import dev.mortise.lock.spring.internal.store.Stores;
+import io.micrometer.observation.ObservationRegistry;
+import java.util.Optional;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import org.aopalliance.intercept.MethodInterceptor;
+import org.aopalliance.intercept.MethodInvocation;
+import org.jspecify.annotations.Nullable;
+import org.springframework.aop.ProxyMethodInvocation;
+import org.springframework.cache.interceptor.CacheInterceptor;
+
+/** Runs a {@link Locked} method under its locks. */
+public final class LockInterceptor implements MethodInterceptor {
+    /**
+     * The beans that a call needs. They are looked up at the first call, because an advisor is created very early.
+     *
+     * @param busy the constructor of {@link LockBusyException}, which is not public
+     */
+    public record Parts(
+            Stores stores,
+            Fences fences,
+            StaleReads staleReads,
+            RunningCalls calls,
+            ObservationRegistry observations,
+            @Nullable CacheInterceptor cache,
+            Function<String, LockBusyException> busy) {}
+
+    private final LockedMethods methods;
+    private final Supplier<Parts> parts;
+
+    public LockInterceptor(LockedMethods methods, Supplier<Parts> parts) {
+        this.methods = methods;
+        this.parts = parts;
+    }
+
+    @Override
+    public @Nullable Object invoke(MethodInvocation invocation) throws Throwable {
+        LockedMethod method = methods.of(invocation);
+        Parts beans = parts.get();
+        ProxyMethodInvocation call = (ProxyMethodInvocation) invocation;
+        if (beans.cache() != null && !method.returnsStage()) {
+            Optional<CacheProbe.Hit> hit = CacheProbe.find(beans.cache(), call, this);
+            if (hit.isPresent()) {
+                return hit.get().value();
+            }
+        }
+        LockClient client = beans.stores().clientOf(method);
+        if (client.guarantees() == null) {
+            throw new IllegalStateException(
+                    method + " cannot use a mocked LockClient; remove the mock, and set mortise.test-mode=true");
+        }
+        return new LockedCall(beans, client, method, call).run();
+    }
+}

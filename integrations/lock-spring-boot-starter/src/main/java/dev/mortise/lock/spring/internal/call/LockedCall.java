@@ -1,0 +1,293 @@
+package dev.mortise.lock.spring.internal.call;
+
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LeaseLostException;
+import dev.mortise.lock.LockBody;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.Outcome;
+import dev.mortise.lock.ThreadLock;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spring.Locked;
+import dev.mortise.lock.spring.internal.method.LockedMethod;
+import dev.mortise.lock.spring.internal.method.LockedMethod.Kind;
+import io.micrometer.observation.Observation;
+import java.lang.reflect.UndeclaredThrowableException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.function.Consumer;
+import org.aopalliance.intercept.MethodInvocation;
+import org.jspecify.annotations.Nullable;
+import org.springframework.aop.ProxyMethodInvocation;
+import org.springframework.dao.CannotAcquireLockException;
+import org.springframework.transaction.IllegalTransactionStateException;
+import org.springframework.transaction.support.ResourceHolderSupport;
+import org.springframework.util.ReflectionUtils;
+
+/** One call of a {@link Locked} method, from the wait for its locks to their release. */
+final class LockedCall {
+    private static final String ATTRIBUTE = LockedCall.class.getName();
+
+    private enum Phase {
+        WAITING,
+        STARTED,
+        /** The body of a recipe has returned, so that the recipe records it. */
+        RETURNED
+    }
+
+    /** The method's own transaction, if its success is recorded. A retry under the lock begins another. */
+    private enum Commit {
+        NO_TRANSACTION,
+        MISSING,
+        DONE,
+        /** An attempt has committed, but a later one has not. */
+        DONE_EARLIER;
+
+        boolean hasHappened() {
+            return this == DONE || this == DONE_EARLIER;
+        }
+
+        boolean isMissing() {
+            return this == MISSING || this == DONE_EARLIER;
+        }
+    }
+
+    private final LockInterceptor.Parts beans;
+    private final LockClient client;
+    private final LockedMethod method;
+    private final ProxyMethodInvocation call;
+    private final List<String> names;
+    private final CallObservation observation;
+    private final Transactions.Snapshot outer = Transactions.Snapshot.take();
+    private final List<Lease> enclosing = CallFrame.allLeases();
+    /** Whether an outer retry has begun this run before. It has then marked the interval, and must not be skipped. */
+    private final boolean resumesJob;
+
+    private final long fenceDeadline;
+
+    private List<Lease> leases = List.of();
+    private List<ResourceHolderSupport> resources = outer.resources();
+    private boolean joinsOuterTransaction = outer.isOpen();
+    private Phase phase = Phase.WAITING;
+    private Commit commit = Commit.NO_TRANSACTION;
+    /** The stage of a future reads it on another thread. */
+    private volatile boolean committedBehindFence;
+
+    private @Nullable Throwable failureAfterCommit;
+    private @Nullable Object result;
+
+    LockedCall(LockInterceptor.Parts beans, LockClient client, LockedMethod method, ProxyMethodInvocation call) {
+        this.beans = beans;
+        this.client = client;
+        this.method = method;
+        this.call = call;
+        names = method.lockNames(call.getArguments());
+        observation = new CallObservation(beans.observations(), method.name());
+        LockedCall earlier = of(call);
+        resumesJob = method.kind() == Kind.AT_MOST_EVERY
+                && earlier != null
+                && (earlier.phase != Phase.WAITING || earlier.resumesJob);
+        call.setUserAttribute(ATTRIBUTE, this);
+        fenceDeadline = System.nanoTime() + Nanos.of(method.patience());
+    }
+
+    /** The latest call of this invocation, whose attributes its retries share. */
+    static @Nullable LockedCall of(ProxyMethodInvocation call) {
+        return (LockedCall) call.getUserAttribute(ATTRIBUTE);
+    }
+
+    @Nullable
+    Object run() throws Throwable {
+        Consumer<CompletableFuture<?>> end = beans.calls().beginCall();
+        CompletableFuture<?> work = CompletableFuture.completedFuture(null);
+        try {
+            if (method.isFenced()) {
+                beans.fences().prepare(method);
+            }
+            // A job's lock can stay held for an open transaction only as a lease.
+            boolean asRecipe = method.kind().recordsSuccess()
+                    || (method.kind() == Kind.AT_MOST_EVERY && !outer.isOpen() && !resumesJob);
+            if (asRecipe) {
+                return runRecipe();
+            }
+            Optional<CallLocks> locks =
+                    CallLocks.acquire(client, method, resumesJob ? Kind.PLAIN : method.kind(), names);
+            if (locks.isEmpty()) {
+                return skip(Outcome.BUSY);
+            }
+            work = runUnder(locks.get());
+            return result;
+        } catch (Throwable e) {
+            observation.failed(e);
+            if (e instanceof InterruptedException
+                    && phase == Phase.WAITING
+                    && !ReflectionUtils.declaresException(call.getMethod(), InterruptedException.class)) {
+                Thread.currentThread().interrupt();
+                throw new CannotAcquireLockException(method + ": interrupted while waiting for the lock", e);
+            }
+            throw e;
+        } finally {
+            end.accept(work.whenComplete((value, failure) -> {
+                if (failure != null) {
+                    observation.failed(failure);
+                }
+                observation.stop();
+            }));
+        }
+    }
+
+    /** Keeps a recipe from recording a success. */
+    private static final class RolledBack extends Exception {
+        private static final long serialVersionUID = 1;
+    }
+
+    private @Nullable Object runRecipe() throws Throwable {
+        LockBody<Exception> body = lease -> {
+            try {
+                proceed(CallLocks.borrowing(lease));
+            } catch (Exception | Error e) {
+                if (!commit.hasHappened()) {
+                    throw e;
+                }
+                failureAfterCommit = e;
+            } catch (Throwable e) {
+                throw new UndeclaredThrowableException(e);
+            }
+            if (commit.isMissing()) {
+                throw new RolledBack();
+            }
+            phase = Phase.RETURNED;
+        };
+        String name = names.get(0);
+        Outcome outcome = Outcome.RAN;
+        try {
+            outcome = switch (method.kind()) {
+                case ONCE -> client.once(name, method.interval()).run(method.patience(), body);
+                case UNTIL_DONE -> client.job(name).untilDoneEvery(method.interval(), method.patience(), body);
+                default -> client.job(name).atMostEvery(method.interval(), Duration.ZERO, body);
+            };
+        } catch (RolledBack e) {
+            return result;
+        } catch (LeaseLostException e) {
+            if (phase != Phase.RETURNED || !committedBehindFence) {
+                throw e;
+            }
+        }
+        if (failureAfterCommit != null) {
+            throw failureAfterCommit;
+        }
+        return outcome == Outcome.RAN ? result : skip(outcome);
+    }
+
+    private @Nullable Object skip(Outcome outcome) {
+        observation.skipped(outcome);
+        if (outcome == Outcome.ALREADY_DONE || (method.skipsIfBusy() && !resumesJob)) {
+            return method.skippedResult();
+        }
+        throw beans.busy()
+                .apply(method + ": " + names.stream().map(Claim::printable).toList() + " stayed held for "
+                        + method.patience().toMillis() + " ms; retry, or raise patience");
+    }
+
+    /** Returns a future that completes when the method's work has ended. */
+    private CompletableFuture<?> runUnder(CallLocks locks) throws Throwable {
+        try {
+            try {
+                proceed(locks);
+            } finally {
+                Transactions.keepUntilCompletion(locks, joinsOuterTransaction, resources, !method.returnsStage());
+            }
+        } catch (Throwable e) {
+            locks.done().ifPresent(e::addSuppressed);
+            throw e;
+        }
+        Optional<CompletionStage<?>> pending = method.returnsStage() ? Results.stageOf(result) : Optional.empty();
+        if (pending.isPresent()) {
+            CompletableFuture<?> released = Results.releasedAfter(pending.get(), () -> release(locks));
+            result = released;
+            return released.copy();
+        }
+        Optional<LeaseLostException> lost = release(locks);
+        if (lost.isPresent()) {
+            throw lost.get();
+        }
+        return CompletableFuture.completedFuture(null);
+    }
+
+    /** The fence orders a commit before every newer holder's work, so a later loss must not make the caller repeat it. */
+    private Optional<LeaseLostException> release(CallLocks locks) {
+        return locks.done().filter(lost -> !committedBehindFence);
+    }
+
+    private void proceed(CallLocks locks) throws Throwable {
+        phase = Phase.STARTED;
+        leases = locks.leases();
+        // Lets asLock() and the LockRegistry re-enter a lock that was taken as a lease.
+        List<ThreadLock> views = new ArrayList<>();
+        for (Lease lease : leases) {
+            if (names.contains(lease.name())) {
+                ThreadLock view = client.lock(lease.name()).asLock();
+                view.lockWith(lease);
+                views.add(view);
+            }
+        }
+        CallFrame.enter(method.name(), leases);
+        try (Observation.Scope scope = observation.acquired()) {
+            result = Results.evaluated(call.proceed(), call.getMethod().getReturnType());
+        } finally {
+            CallFrame.leave();
+            views.forEach(ThreadLock::unlock);
+        }
+    }
+
+    /** Runs the method itself, inside its transaction. */
+    @Nullable
+    Object insideTransaction(MethodInvocation inner) throws Throwable {
+        beforeMethod();
+        if (!method.kind().recordsSuccess() || !Transactions.Snapshot.take().isOpen()) {
+            return inner.proceed();
+        }
+        commit = commit.hasHappened() ? Commit.DONE_EARLIER : Commit.MISSING;
+        try {
+            Object value = inner.proceed();
+            Transactions.afterCommit(() -> commit = Commit.DONE);
+            return value;
+        } catch (Throwable e) {
+            // The work does not count as done, so it must not stay. Spring would commit after a checked exception.
+            if (!method.asksToCommitAfter(e)) {
+                Transactions.rollBack();
+            }
+            throw e;
+        }
+    }
+
+    private void beforeMethod() {
+        joinsOuterTransaction = outer.isOpen() && !outer.isSuspended();
+        resources = Transactions.Snapshot.bound();
+        if (joinsOuterTransaction && method.kind().recordsSuccess()) {
+            throw new IllegalTransactionStateException(method + " would count as done before its caller's transaction"
+                    + " commits; call it outside that transaction, or give it propagation REQUIRES_NEW");
+        }
+        if (method.kind().recordsSuccess()) {
+            MessageSessions.warnIfTransacted(method, outer.resources());
+        }
+        if (method.isFenced()) {
+            beans.fences().check(method, leases, Duration.ofNanos(fenceDeadline - System.nanoTime()));
+            Transactions.afterCommit(() -> committedBehindFence = true);
+        }
+        // After the fence, because a paused holder can commit until then.
+        if (!enclosing.containsAll(leases)) {
+            beans.staleReads()
+                    .prevent(
+                            method,
+                            outer.resources().stream()
+                                    .filter(resources::contains)
+                                    .toList(),
+                            joinsOuterTransaction);
+        }
+    }
+}

@@ -1,0 +1,45 @@
+package dev.mortise.lock.spring.internal.jpa;
+
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.WeakHashMap;
+import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
+import org.springframework.dao.OptimisticLockingFailureException;
+import org.springframework.transaction.support.ResourceHolderSupport;
+
+/** Refuses a commit if the application has changed an object that a refresh has cut off from its session. Thread-safe. */
+public final class LostChanges {
+    private record Watch(String what, BooleanSupplier changed) {}
+
+    /** An entry ends with its request. Only that request's thread uses its list. */
+    private static final Map<ResourceHolderSupport, List<Watch>> WATCHES =
+            Collections.synchronizedMap(new WeakHashMap<>());
+
+    private LostChanges() {}
+
+    static void watch(ResourceHolderSupport session, String what, BooleanSupplier changed) {
+        WATCHES.computeIfAbsent(session, unused -> new ArrayList<>()).add(new Watch(what, changed));
+    }
+
+    public static void requireNone(Supplier<List<ResourceHolderSupport>> sessions) {
+        if (WATCHES.isEmpty()) {
+            return;
+        }
+        for (ResourceHolderSupport session : sessions.get()) {
+            List<Watch> watches = WATCHES.getOrDefault(session, List.of());
+            for (Watch watch : watches) {
+                if (watch.changed().getAsBoolean()) {
+                    // The rollback clears the session.
+                    WATCHES.remove(session);
+                    throw new OptimisticLockingFailureException(
+                            watch.what() + " was read before a @Locked call, and had"
+                                    + " changed in the database by then, so this change to the old object cannot be saved; repeat"
+                                    + " the request, or read it again after the call");
+                }
+            }
+        }
+    }
+}

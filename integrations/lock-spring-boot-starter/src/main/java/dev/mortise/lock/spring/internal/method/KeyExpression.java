@@ -1,0 +1,123 @@
+package dev.mortise.lock.spring.internal.method;
+
+import dev.mortise.lock.internal.LockKeys;
+import dev.mortise.lock.spring.Locked;
+import java.lang.reflect.Method;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collection;
+import java.util.List;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.springframework.beans.factory.BeanFactory;
+import org.springframework.context.expression.BeanFactoryResolver;
+import org.springframework.context.expression.MethodBasedEvaluationContext;
+import org.springframework.core.DefaultParameterNameDiscoverer;
+import org.springframework.core.ParameterNameDiscoverer;
+import org.springframework.expression.ExpressionException;
+import org.springframework.expression.spel.SpelNode;
+import org.springframework.expression.spel.ast.BeanReference;
+import org.springframework.expression.spel.ast.CompoundExpression;
+import org.springframework.expression.spel.ast.InlineMap;
+import org.springframework.expression.spel.ast.MethodReference;
+import org.springframework.expression.spel.ast.PropertyOrFieldReference;
+import org.springframework.expression.spel.ast.VariableReference;
+import org.springframework.expression.spel.standard.SpelExpression;
+import org.springframework.expression.spel.standard.SpelExpressionParser;
+import org.springframework.util.ObjectUtils;
+
+/** The {@link Locked#key()} of one method. Only the annotation's own text is parsed; arguments are data. */
+final class KeyExpression {
+    private static final ParameterNameDiscoverer PARAMETER_NAMES = new DefaultParameterNameDiscoverer();
+
+    private final Method method;
+    private final SpelExpression expression;
+
+    private final BeanFactory beans;
+
+    KeyExpression(Method method, String text, BeanFactory beans) {
+        this.method = method;
+        this.beans = beans;
+        try {
+            expression = new SpelExpressionParser().parseRaw(text);
+        } catch (ExpressionException e) {
+            throw new IllegalArgumentException(
+                    "key is not a Spring expression such as #order.id: " + e.getMessage(), e);
+        }
+        List<String> used = find(expression.getAST(), VariableReference.class).toList();
+        List<String> usedBeans = find(expression.getAST(), BeanReference.class).toList();
+        for (String bean : usedBeans) {
+            if (!beans.containsBean(bean.replaceAll("^@|'", ""))) {
+                throw new IllegalArgumentException("key uses " + bean + ", but there is no such bean");
+            }
+        }
+        List<String> parameters = parameters(method);
+        for (String variable : used) {
+            if (!parameters.contains(variable) && !variable.equals("#this")) {
+                throw new IllegalArgumentException("key uses " + variable + ", but the parameters are " + parameters
+                        + (PARAMETER_NAMES.getParameterNames(method) == null
+                                ? "; their names need the compiler option -parameters"
+                                : ""));
+            }
+        }
+        if (used.isEmpty() && usedBeans.isEmpty()) {
+            throw new IllegalArgumentException(
+                    "key uses no argument; write #NAME for one, or put constant text in name");
+        }
+        requireTargets(expression.getAST());
+    }
+
+    /** Refuses a property or method without a target. One that follows a dot has one, and so has a projection's. */
+    private static void requireTargets(SpelNode node) {
+        if (node instanceof PropertyOrFieldReference || node instanceof MethodReference) {
+            throw new IllegalArgumentException("key uses " + node.toStringAST()
+                    + ", which belongs to no object; write #NAME for an argument, and quote constant text");
+        }
+        int children = node instanceof CompoundExpression ? 1 : node instanceof InlineMap ? 0 : node.getChildCount();
+        for (int i = 0; i < children; i++) {
+            requireTargets(node.getChild(i));
+        }
+    }
+
+    private static Stream<String> find(SpelNode node, Class<? extends SpelNode> kind) {
+        Stream<String> found = kind.isInstance(node) ? Stream.of(node.toStringAST()) : Stream.empty();
+        for (int i = 0; i < node.getChildCount(); i++) {
+            found = Stream.concat(found, find(node.getChild(i), kind));
+        }
+        return found;
+    }
+
+    private static List<String> parameters(Method method) {
+        String[] names = PARAMETER_NAMES.getParameterNames(method);
+        List<String> parameters = new ArrayList<>();
+        for (int i = 0; i < method.getParameterCount(); i++) {
+            if (names != null) {
+                parameters.add("#" + names[i]);
+            }
+            parameters.addAll(List.of("#p" + i, "#a" + i));
+        }
+        return parameters;
+    }
+
+    List<String> keys(@Nullable Object[] arguments) {
+        Object value;
+        try {
+            MethodBasedEvaluationContext context =
+                    new MethodBasedEvaluationContext(List.of(), method, arguments, PARAMETER_NAMES);
+            context.setBeanResolver(new BeanFactoryResolver(beans));
+            value = expression.getValue(context);
+        } catch (ExpressionException e) {
+            throw new IllegalArgumentException(
+                    "key " + expression.getExpressionString() + " cannot be evaluated: " + e.getMessage(), e);
+        }
+        if (value instanceof Collection<?> several) {
+            return several.stream().map(LockKeys::text).toList();
+        }
+        if (value != null && value.getClass().isArray()) {
+            return Arrays.stream(ObjectUtils.toObjectArray(value))
+                    .map(LockKeys::text)
+                    .toList();
+        }
+        return List.of(LockKeys.text(value));
+    }
+}

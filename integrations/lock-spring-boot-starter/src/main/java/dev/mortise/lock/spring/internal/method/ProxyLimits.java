@@ -1,0 +1,110 @@
+package dev.mortise.lock.spring.internal.method;
+
+import static dev.mortise.lock.spring.internal.method.LockedMethod.require;
+
+import dev.mortise.lock.spring.Locked;
+import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.Future;
+import java.util.regex.Pattern;
+import org.springframework.beans.factory.DisposableBean;
+import org.springframework.beans.factory.InitializingBean;
+import org.springframework.context.annotation.Bean;
+import org.springframework.core.KotlinDetector;
+import org.springframework.core.ReactiveAdapterRegistry;
+import org.springframework.core.ResolvableType;
+import org.springframework.core.annotation.MergedAnnotations;
+
+/** Refuses the methods that a proxy does not intercept, or whose work would run after their lock is released. */
+public final class ProxyLimits {
+    /** The results for whose completion the lock is kept. */
+    static final List<Class<?>> STAGES = List.of(CompletionStage.class, CompletableFuture.class, Future.class);
+
+    public static final String CALLED_ON_TARGET =
+            "Spring calls this method on the bean itself, not on its proxy; move the work to"
+                    + " a @Locked method of another bean or to an ApplicationRunner, or use LockClient";
+
+    private static final Pattern CALLBACK = Pattern.compile(
+            "(jakarta|javax)\\.(annotation\\.(PostConstruct|PreDestroy|Resource)|inject\\.Inject|persistence\\.(Pre|Post)\\w+)"
+                    + "|org\\.springframework\\.beans\\.factory\\.annotation\\.(Autowired|Value)");
+
+    /** Named, because their libraries are optional. */
+    private static final Set<String> LAZY_TYPES = Set.of(
+            "java.util.concurrent.Callable",
+            "java.util.concurrent.Flow$Publisher",
+            "java.util.concurrent.Future",
+            "java.util.concurrent.CompletionStage",
+            "kotlin.sequences.Sequence",
+            "kotlinx.coroutines.Job",
+            "kotlinx.coroutines.channels.ReceiveChannel",
+            "kotlinx.coroutines.flow.Flow",
+            "org.reactivestreams.Publisher",
+            "org.springframework.web.context.request.async.DeferredResult",
+            "org.springframework.web.context.request.async.WebAsyncTask",
+            "org.springframework.web.servlet.mvc.method.annotation.ResponseBodyEmitter",
+            "org.springframework.web.servlet.mvc.method.annotation.StreamingResponseBody");
+
+    private ProxyLimits() {}
+
+    /** Throws {@link IllegalArgumentException}. */
+    static void check(Method method, Class<?> target) {
+        int modifiers = method.getModifiers();
+        require(
+                (modifiers & (Modifier.PRIVATE | Modifier.STATIC | Modifier.FINAL)) == 0,
+                "a proxy cannot intercept a private, static or final method; remove that modifier");
+        require(
+                (modifiers & (Modifier.PUBLIC | Modifier.PROTECTED)) != 0
+                        || method.getDeclaringClass().getPackageName().equals(target.getPackageName()),
+                "a proxy cannot intercept a package-private method from another package; make it public");
+        MergedAnnotations annotations = MergedAnnotations.from(method);
+        require(
+                annotations.stream(Locked.class).count() < 2,
+                "only one of its annotations would apply; use a key with several values, or two methods");
+        require(
+                annotations.stream()
+                                .noneMatch(found -> CALLBACK.matcher(
+                                                found.getType().getName())
+                                        .matches())
+                        && !isCallback(method, target, InitializingBean.class, "afterPropertiesSet")
+                        && !isCallback(method, target, DisposableBean.class, "destroy"),
+                CALLED_ON_TARGET);
+        Class<?> result = method.getReturnType();
+        require(
+                !annotations.isPresent(Bean.class) || !result.isAnnotationPresent(FunctionalInterface.class),
+                "the lock would cover the creation of the function, not its calls; let it call a @Locked method");
+        require(
+                !KotlinDetector.isSuspendingFunction(method)
+                        && !isLazy(ResolvableType.forMethodReturnType(method, target)),
+                "its work would run after the lock is released; return a CompletableFuture or a plain value");
+    }
+
+    private static boolean isCallback(Method method, Class<?> target, Class<?> callback, String name) {
+        return callback.isAssignableFrom(target) && method.getName().equals(name) && method.getParameterCount() == 0;
+    }
+
+    /** Looks into wrappers, as in {@code ResponseEntity<Flux<T>>}. */
+    private static boolean isLazy(ResolvableType result) {
+        return (!STAGES.contains(result.toClass()) && isLazy(result.toClass())) || wrapsLazy(result);
+    }
+
+    private static boolean wrapsLazy(ResolvableType type) {
+        Class<?> raw = type.toClass();
+        boolean wrapper = STAGES.contains(raw)
+                || raw == Optional.class
+                || raw.getName().matches("org\\.springframework\\.http\\.\\w+Entity");
+        return wrapper && (isLazy(type.getGeneric().toClass()) || wrapsLazy(type.getGeneric()));
+    }
+
+    private static boolean isLazy(Class<?> type) {
+        return LAZY_TYPES.contains(type.getName())
+                || ReactiveAdapterRegistry.getSharedInstance().getAdapter(type) != null
+                || (type.getSuperclass() != null && isLazy(type.getSuperclass()))
+                || Arrays.stream(type.getInterfaces()).anyMatch(ProxyLimits::isLazy);
+    }
+}

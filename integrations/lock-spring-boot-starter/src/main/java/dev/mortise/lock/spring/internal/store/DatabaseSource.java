@@ -1,0 +1,135 @@
+package dev.mortise.lock.spring.internal.store;
+
+import com.zaxxer.hikari.HikariDataSource;
+import com.zaxxer.hikari.util.Credentials;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.jdbc.JdbcLocks;
+import dev.mortise.lock.spi.BackendContext;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.spring.internal.MortiseProperties;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.sql.Connection;
+import java.sql.DatabaseMetaData;
+import java.sql.SQLException;
+import java.util.Arrays;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.function.Consumer;
+import javax.sql.DataSource;
+import org.jspecify.annotations.Nullable;
+import org.springframework.core.NestedExceptionUtils;
+
+/**
+ * The database of a {@link DataSource} bean. Mortise uses a small pool of its own with the bean's settings, because the
+ * application's work can take every connection of the bean, and no lease would then be renewed.
+ */
+final class DatabaseSource implements StoreSource {
+    private static final Logger LOG = System.getLogger("dev.mortise.lock.spring");
+
+    private final DataSource bean;
+    private final MortiseProperties.Store store;
+    private final Map<String, String> options;
+
+    DatabaseSource(DataSource bean, MortiseProperties.Store store, Map<String, String> options) {
+        this.bean = bean;
+        this.store = store;
+        this.options = options;
+    }
+
+    /** The database is unknown until it responds. All of them have the same consistency level and features. */
+    @Override
+    public String scheme() {
+        return "jdbc:postgresql";
+    }
+
+    @Override
+    public LockBackend open(BackendContext context, Consumer<AutoCloseable> owned) {
+        // Opened in any case, because its errors tell an outage from a wrong configuration.
+        LockBackend shared = JdbcLocks.table(bean, options, context);
+        if (store.connections() == 0) {
+            return shared;
+        }
+        try {
+            // A new thread has no tenant, so a routing DataSource shows its default target.
+            DataSource pool = CompletableFuture.supplyAsync(
+                            () -> derivePool(owned),
+                            task -> Threads.factory("mortise-connect")
+                                    .newThread(task)
+                                    .start())
+                    .join();
+            // The backend must know the pool's size, to reserve connections for renewals and releases.
+            Map<String, String> sized = new HashMap<>(options);
+            sized.put("connections", String.valueOf(store.connections()));
+            LockBackend own = JdbcLocks.table(pool, sized, context);
+            shared.close();
+            return own;
+        } catch (CompletionException | LockStoreException e) {
+            LOG.log(
+                    Level.WARNING,
+                    "Mortise shares the connections of the DataSource '" + store.dataSource() + "', because "
+                            + (e instanceof CompletionException ? NestedExceptionUtils.getMostSpecificCause(e) : e)
+                                    .getMessage()
+                            + ". If the application takes them all, leases are lost. Put the database's URL in "
+                            + store.prefix() + "uri instead, or set " + store.prefix()
+                            + "connections=0 to accept this");
+            return shared;
+        }
+    }
+
+    private DataSource derivePool(Consumer<AutoCloseable> owned) {
+        try {
+            if (!bean.isWrapperFor(HikariDataSource.class)) {
+                throw new SQLException("it can copy only the settings of a HikariCP pool");
+            }
+            HikariDataSource pool = copy(bean.unwrap(HikariDataSource.class));
+            owned.accept(pool);
+            // A wrapper may lead elsewhere than its pool, and locks in another table would exclude nobody.
+            if (!target(pool).equals(target(bean))) {
+                throw new SQLException("a wrapper changes the database, schema or user of its pool");
+            }
+            return pool;
+        } catch (SQLException e) {
+            throw new CompletionException(e);
+        }
+    }
+
+    private HikariDataSource copy(HikariDataSource original) {
+        HikariDataSource pool = new HikariDataSource() {
+            /** Follows a password that is rotated at run time. */
+            @Override
+            public Credentials getCredentials() {
+                return original.getCredentials();
+            }
+        };
+        original.copyStateTo(pool);
+        pool.setPoolName("mortise-" + store.dataSource());
+        pool.setMaximumPoolSize(store.connections());
+        pool.setMinimumIdle(1);
+        pool.setRegisterMbeans(false);
+        pool.setHealthCheckRegistry(null);
+        if (pool.getMetricRegistry() == null) {
+            pool.setMetricsTrackerFactory(null);
+        } else {
+            pool.setMetricRegistry(null);
+        }
+        return pool;
+    }
+
+    private static List<@Nullable String> target(DataSource source) throws SQLException {
+        try (Connection connection = source.getConnection()) {
+            DatabaseMetaData database = connection.getMetaData();
+            return Arrays.asList(
+                    database.getURL(), database.getUserName(), connection.getCatalog(), connection.getSchema());
+        }
+    }
+
+    @Override
+    public String toString() {
+        return "the DataSource '" + store.dataSource() + "'";
+    }
+}
