@@ -1,5 +1,7 @@
 package dev.mortise.lock.cli;
 
+import dev.mortise.lock.cli.console.Text;
+import dev.mortise.lock.cli.operator.Names;
 import java.util.List;
 import java.util.stream.Stream;
 import picocli.CommandLine;

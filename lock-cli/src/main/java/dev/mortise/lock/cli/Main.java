@@ -1,6 +1,19 @@
 package dev.mortise.lock.cli;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.cli.console.Arguments;
+import dev.mortise.lock.cli.console.CtrlC;
+import dev.mortise.lock.cli.console.Environment;
+import dev.mortise.lock.cli.console.Failure;
+import dev.mortise.lock.cli.console.Logging;
+import dev.mortise.lock.cli.console.Text;
+import dev.mortise.lock.cli.operator.OperatorCommands;
+import dev.mortise.lock.cli.operator.StoresCommand;
+import dev.mortise.lock.cli.run.RunOptions;
+import dev.mortise.lock.cli.store.DefaultStore;
+import dev.mortise.lock.cli.store.Store;
+import dev.mortise.lock.cli.store.StoreFiles;
+import dev.mortise.lock.cli.tck.Tck;
 import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.internal.Versions;
 import dev.mortise.lock.jdbc.JdbcLocks;

@@ -1,4 +1,4 @@
-/** The command line, which {@code docs/command-line.md} describes. This package is not an API. */
+/** The command line, which {@code docs/command-line.md} describes. None of its packages is an API. */
 @NullMarked
 package dev.mortise.lock.cli;
 

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.TestSeed;
+import dev.mortise.lock.cli.guardian.Machine;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;

@@ -7,18 +7,18 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Base of the tests that run {@code mortise} with its default store in a temporary folder. */
-abstract class CommandTest {
-    final Processes processes = new Processes();
+public abstract class CommandTest {
+    protected final Processes processes = new Processes();
 
     @TempDir
-    Path folder;
+    protected Path folder;
 
     @AfterEach
     void stop() {
         processes.close();
     }
 
-    Mortise ends(int code, String... arguments) throws Exception {
+    protected Mortise ends(int code, String... arguments) throws Exception {
         Mortise run = Mortise.start(processes, folder, arguments);
         assertThat(run.exit()).as(run.err()).isEqualTo(code);
         return run;

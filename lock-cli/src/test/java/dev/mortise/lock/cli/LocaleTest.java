@@ -3,6 +3,7 @@ package dev.mortise.lock.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.cli.console.Failure;
 import java.io.File;
 import java.nio.file.Files;
 import java.nio.file.Path;

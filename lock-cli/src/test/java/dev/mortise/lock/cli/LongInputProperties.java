@@ -9,6 +9,8 @@ import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.cli.console.Arguments;
+import dev.mortise.lock.cli.console.Failure;
 import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.Providers;
 import dev.mortise.lock.tck.TckRun;

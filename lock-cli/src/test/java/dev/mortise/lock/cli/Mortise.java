@@ -17,9 +17,9 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /** Runs {@code mortise} as a separate process, on the tests' class path. */
-final class Mortise {
+public final class Mortise {
     /** A timeout that is long enough for a busy machine. */
-    static final Duration LONG = Duration.ofSeconds(60);
+    public static final Duration LONG = Duration.ofSeconds(60);
 
     private static final Path NATIVE = nativeFolder();
 
@@ -108,11 +108,11 @@ final class Mortise {
         }
     }
 
-    static Mortise start(Processes processes, Path folder, String... arguments) throws IOException {
+    public static Mortise start(Processes processes, Path folder, String... arguments) throws IOException {
         return start(folder, builder(processes, folder, arguments));
     }
 
-    static Mortise start(Path folder, ProcessBuilder builder) throws IOException {
+    public static Mortise start(Path folder, ProcessBuilder builder) throws IOException {
         return new Mortise(folder, builder);
     }
 
@@ -120,7 +120,7 @@ final class Mortise {
         return process.pid();
     }
 
-    int exit() throws InterruptedException {
+    public int exit() throws InterruptedException {
         if (!process.waitFor(LONG.toSeconds(), TimeUnit.SECONDS)) {
             throw new AssertionError("still running; said: " + out() + err() + stacks());
         }
@@ -141,7 +141,7 @@ final class Mortise {
         }
     }
 
-    String out() {
+    public String out() {
         return read(out);
     }
 
@@ -149,7 +149,7 @@ final class Mortise {
         return Files.readAllBytes(out);
     }
 
-    String err() {
+    public String err() {
         return read(err);
     }
 

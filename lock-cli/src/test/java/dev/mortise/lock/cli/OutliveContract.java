@@ -3,6 +3,7 @@ package dev.mortise.lock.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.cli.guardian.Machine;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -2,6 +2,7 @@ package dev.mortise.lock.cli;
 
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.cli.guardian.Machine;
 import dev.mortise.lock.tck.Faults;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -15,18 +16,18 @@ import java.util.List;
 import java.util.UUID;
 
 /** Tracks every process that a test starts, even orphans, by an inherited environment variable. Closing kills them. */
-final class Processes implements AutoCloseable {
+public final class Processes implements AutoCloseable {
     private static final String VARIABLE = "MORTISE_TEST_MARK";
 
     private final String id = UUID.randomUUID().toString();
 
     /** Makes the builder's processes tracked. */
-    ProcessBuilder track(ProcessBuilder builder) {
+    public ProcessBuilder track(ProcessBuilder builder) {
         builder.environment().put(VARIABLE, id);
         return builder;
     }
 
-    record Found(long pid, String line) {
+    public record Found(long pid, String line) {
         @Override
         public String toString() {
             return pid + " " + line.substring(0, Math.min(100, line.length())).strip();
@@ -34,7 +35,7 @@ final class Processes implements AutoCloseable {
     }
 
     /** Returns the live tracked processes whose environment has all of these entries. */
-    List<Found> alive(String... texts) {
+    public List<Found> alive(String... texts) {
         List<Found> found = new ArrayList<>();
         try (DirectoryStream<Path> all = Files.newDirectoryStream(Path.of("/proc"), "[0-9]*")) {
             for (Path process : all) {
@@ -65,18 +66,18 @@ final class Processes implements AutoCloseable {
         return found;
     }
 
-    void awaitNone(Duration within, String... texts) {
+    public void awaitNone(Duration within, String... texts) {
         await().atMost(within)
                 .pollDelay(Duration.ZERO)
                 .pollInterval(Duration.ofMillis(20))
                 .until(() -> alive(texts), List::isEmpty);
     }
 
-    static void signal(String name, long pid) {
+    public static void signal(String name, long pid) {
         Faults.signal(name, pid);
     }
 
-    static char state(long pid) {
+    public static char state(long pid) {
         try {
             String line = Files.readString(Path.of("/proc", Long.toString(pid), "stat"), StandardCharsets.ISO_8859_1);
             return line.charAt(line.lastIndexOf(')') + 2);

@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.cli.store.ReadRetries;
+import dev.mortise.lock.cli.store.Store;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.tck.TcpProxy;
 import java.util.concurrent.atomic.AtomicInteger;

@@ -3,6 +3,7 @@ package dev.mortise.lock.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.cli.store.Store;
 import dev.mortise.lock.redis.RedisServer;
 import java.nio.file.Path;
 import java.util.HashMap;

@@ -12,7 +12,8 @@ import org.junit.jupiter.params.provider.ValueSource;
 @RealTime
 class UnreachableStoreTest extends CommandTest {
     @ParameterizedTest
-    @ValueSource(strings = {"redis://%s", "etcd://%s", "zookeeper://%s", "jdbc:postgresql://%s/a", "jdbc:mariadb://%s/a"})
+    @ValueSource(
+            strings = {"redis://%s", "etcd://%s", "zookeeper://%s", "jdbc:postgresql://%s/a", "jdbc:mariadb://%s/a"})
     void theCommandDoesNotRun(String pattern) throws Exception {
         // A bound socket that does not listen refuses connections, and keeps others from taking its port.
         try (Socket refusing = new Socket()) {

@@ -1,0 +1,5 @@
+/** {@code mortise tck}. */
+@NullMarked
+package dev.mortise.lock.cli.tck;
+
+import org.jspecify.annotations.NullMarked;
