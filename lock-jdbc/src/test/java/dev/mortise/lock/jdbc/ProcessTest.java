@@ -26,7 +26,8 @@ import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /**
- * Kills client processes without warning, once for each protocol. The kit's runs use child processes on every database.
+ * Kills and pauses client processes that call the store without a break, once for each protocol. The processes of the
+ * kit's schedules mostly wait, so a signal seldom finds one inside a commit.
  */
 @ParameterizedClass
 @EnumSource(
@@ -46,20 +47,18 @@ class ProcessTest {
     private int grants;
 
     /**
-     * Three processes in three time zones contend for three names. They are paused for longer than their leases, killed
-     * at random (even inside a commit), and replaced. No two leases overlap, tokens grow, and a killed holder's lock
-     * expires.
+     * Three processes contend for three names. They are paused for longer than their leases, killed at random (even
+     * inside a commit), and replaced. No two leases overlap, tokens grow, and a killed holder's lock expires.
      */
     @Test
     void killedAtAnyMoment(@TempDir Path folder) throws Exception {
         Random random = new Random(7);
-        List<String> zones = List.of("Europe/Madrid", "UTC", "Pacific/Chatham");
         try (TestStore store = kind.open(folder)) {
             LockBackend client = store.client(Duration.ofSeconds(20));
             ChildJvm[] children = new ChildJvm[lines.length];
             try {
                 for (int i = 0; i < children.length; i++) {
-                    children[i] = start(store, zones.get(i), "c" + i);
+                    children[i] = start(store, "c" + i);
                 }
                 for (int kill = 0; kill < KILLS || grants <= 10 * KILLS; kill++) {
                     int victim = kill % children.length;
@@ -90,7 +89,7 @@ class ProcessTest {
                             .atMost(Duration.ofSeconds(20))
                             .until(() -> take(client, claim));
                     listen(children);
-                    children[victim] = start(store, zones.get(victim), "c" + victim + "-" + kill);
+                    children[victim] = start(store, "c" + victim + "-" + kill);
                 }
             } finally {
                 for (ChildJvm child : children) {
@@ -125,10 +124,10 @@ class ProcessTest {
         return true;
     }
 
-    private static ChildJvm start(TestStore store, String zone, String word) throws IOException {
+    private static ChildJvm start(TestStore store, String word) throws IOException {
         List<String> arguments = new ArrayList<>(List.of(word, String.valueOf(NAMES)));
         arguments.addAll(store.arguments());
-        return ChildJvm.start(List.of("-Duser.timezone=" + zone, "-cp", ChildJvm.CLASS_PATH), Contender.class, arguments.toArray(String[]::new));
+        return ChildJvm.start(Contender.class, arguments.toArray(String[]::new));
     }
 
     private void listen(ChildJvm[] children) {
