@@ -156,7 +156,7 @@ public final class DistributedLock {
      */
     public <E extends Exception> void run(LockBody<E> body) throws E, InterruptedException {
         Objects.requireNonNull(body, "body");
-        boolean unused = engine.runIfPresent(Optional.of(acquire()), body);
+        engine.runIfPresent(Optional.of(acquire()), body);
     }
 
     /**

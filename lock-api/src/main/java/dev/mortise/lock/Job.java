@@ -193,7 +193,7 @@ public final class Job {
             boolean records = !markFirst && !step.onlyChecks();
             JobEvent.Kind result = JobEvent.Kind.FAILED;
             try {
-                boolean unused = engine.<Boolean, E>call(admission.lease().get(), records, lease -> {
+                engine.<Boolean, E>call(admission.lease().get(), records, lease -> {
                     body.run(lease);
                     if (records && !lease.isLost()) {
                         markDone(lease, step);
@@ -293,7 +293,7 @@ public final class Job {
     private void markDone(Lease lease, Marks.Step step) {
         try {
             // Whatever the mark was: a run that lost its lease may have set it meanwhile.
-            Boolean unused = within(lease.remaining().dividedBy(2))
+            within(lease.remaining().dividedBy(2))
                     .retryingUninterruptibly(marks.setter(name, new Marks.Step(step.to() - 1, step.to()))::get);
         } catch (LockStoreException e) {
             LOG.log(Level.WARNING, this + " ran, but its mark was not confirmed, so it may run again", e);

@@ -122,7 +122,7 @@ public final class Once {
         if (overdue.isEmpty()) {
             return tried;
         }
-        Optional<Duration> unused = revocation.free(lockName(), overdue.get());
+        revocation.free(lockName(), overdue.get());
         return inspection.acquireOrFindHolder(lockName(), options);
     }
 

@@ -63,7 +63,7 @@ public final class Permits {
     /** As {@link DistributedLock#run}, with one permit. */
     public <E extends Exception> void run(LockBody<E> body) throws E, InterruptedException {
         Objects.requireNonNull(body, "body");
-        boolean unused = engine.runIfPresent(Optional.of(acquire()), body);
+        engine.runIfPresent(Optional.of(acquire()), body);
     }
 
     /** As {@link #run(LockBody)}, but returns false if no permit was acquired within {@code patience}. */

@@ -65,12 +65,12 @@ public final class SharedLock implements ReadWriteLock {
 
     /** As {@link DistributedLock#run}, beside other readers. */
     public <E extends Exception> void read(LockBody<E> body) throws E, InterruptedException {
-        boolean unused = readLock().run(Nanos.FOREVER, body);
+        readLock().run(Nanos.FOREVER, body);
     }
 
     /** As {@link DistributedLock#run}, without readers or other writers. */
     public <E extends Exception> void write(LockBody<E> body) throws E, InterruptedException {
-        boolean unused = writeLock().run(Nanos.FOREVER, body);
+        writeLock().run(Nanos.FOREVER, body);
     }
 
     /** As {@link #read}, but returns false if the lock was not acquired within {@code patience}. */

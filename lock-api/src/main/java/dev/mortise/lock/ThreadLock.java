@@ -49,12 +49,12 @@ public final class ThreadLock implements Lock {
     /** Waits for the lock. An interrupt does not end the wait, and is preserved. */
     @Override
     public void lock() {
-        boolean unused = enterUninterruptibly(Nanos.FOREVER);
+        enterUninterruptibly(Nanos.FOREVER);
     }
 
     @Override
     public void lockInterruptibly() throws InterruptedException {
-        boolean unused = enter(Nanos.FOREVER);
+        enter(Nanos.FOREVER);
     }
 
     /** Tries once, without waiting for a release. An interrupt is preserved. */

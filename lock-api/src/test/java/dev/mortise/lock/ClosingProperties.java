@@ -148,7 +148,7 @@ class ClosingProperties extends VirtualTimeProperty {
             boolean[] stopped = {false};
             world.actors.spawn(() -> {
                 try {
-                    Object unused = work.run(world.clients.get(0), lease -> {
+                    work.run(world.clients.get(0), lease -> {
                         long end = world.millis() + length;
                         while (world.millis() < end && lease.isHeld()) {
                             world.actors.sleep(5);

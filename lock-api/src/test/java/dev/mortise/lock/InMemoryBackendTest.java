@@ -69,7 +69,7 @@ class InMemoryBackendTest {
 
     @Test
     void refusalReportsTheRemainingLease() {
-        Grant unused = grant(claim("a"));
+        grant(claim("a"));
         time.advance(Duration.ofSeconds(4));
         Attempt attempt = store.acquire(claim("b"), Duration.ZERO);
         assertThat(attempt.grant()).isEmpty();
@@ -79,7 +79,7 @@ class InMemoryBackendTest {
 
     @Test
     void refusalIsImmediateWhateverThePatience() {
-        Grant unused = grant(claim("a"));
+        grant(claim("a"));
         long before = time.nanoTime();
         assertThat(store.acquire(claim("b"), Duration.ofDays(1_000_000)).grant())
                 .isEmpty();
@@ -202,7 +202,7 @@ class InMemoryBackendTest {
     void aRenewalOfAFormerOwnerDoesNotTouchTheNext() {
         Grant former = grant(claim("a"));
         time.advance(LEASE);
-        Grant unused = grant(claim("b"));
+        grant(claim("b"));
         time.advance(Duration.ofSeconds(4));
         assertThat(store.renew(List.of(former)).ended()).containsExactly(former);
         assertThat(store.holder("n").orElseThrow().owner()).isEqualTo("b");
@@ -313,7 +313,7 @@ class InMemoryBackendTest {
         Grant released = grant(claim("b"));
         assertThat(store.release(released.claim())).isTrue();
         assertThat(store.adopt(released, claim("h"))).isEmpty();
-        Grant unused = grant(claim("c"));
+        grant(claim("c"));
         assertThat(store.adopt(released, claim("h"))).isEmpty();
         assertThat(store.adopt(claim("x").granted(LEASE, 99, 0), claim("h"))).isEmpty();
     }
@@ -323,7 +323,7 @@ class InMemoryBackendTest {
     void aClaimUnderAnotherTokenCannotBeAdopted() {
         Grant old = grant(claim("a"));
         time.advance(LEASE);
-        Grant unused = grant(claim("a"));
+        grant(claim("a"));
         assertThat(store.adopt(old, claim("h"))).isEmpty();
     }
 
@@ -351,7 +351,7 @@ class InMemoryBackendTest {
     @Test
     void thereIsNothingToEvictAfterTheEnd() {
         assertThat(store.evict("n")).isFalse();
-        Grant unused = grant(claim("a"));
+        grant(claim("a"));
         time.advance(LEASE);
         assertThat(store.evict("n")).isFalse();
     }

@@ -164,7 +164,7 @@ class JobProperties extends VirtualTimeProperty {
                 world.actors.spawn(() -> {
                     world.actors.sleep(10 + world.random.nextInt(10));
                     world.attempt(() -> {
-                        Outcome unused = starter.start(client, slot, PATIENCE, lease -> runs[0]++);
+                        starter.start(client, slot, PATIENCE, lease -> runs[0]++);
                     });
                 });
             }

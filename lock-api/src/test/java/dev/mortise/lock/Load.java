@@ -164,7 +164,7 @@ public final class Load implements AutoCloseable {
         }
         begun(Duration.ZERO);
         try {
-            boolean unused = holds.release(client, hold);
+            holds.release(client, hold);
             ended();
         } catch (LockStoreException e) {
             undo(client, hold.claim);
@@ -177,7 +177,7 @@ public final class Load implements AutoCloseable {
         while (System.nanoTime() - end < 0) {
             begun(Duration.ZERO);
             try {
-                boolean unused = client.release(claim);
+                client.release(claim);
                 return;
             } catch (LockStoreException e) {
                 TimeUnit.MILLISECONDS.sleep(20);

@@ -217,7 +217,7 @@ class PermitProperties extends VirtualTimeProperty {
                     }
                 }));
             }
-            boolean unused = world.actors.finishWithin(60_000);
+            world.actors.finishWithin(60_000);
             for (int i = 0; i < callers.size(); i++) {
                 assertThat(callers.get(i).isFinished() || world.crashed[i % CLIENTS])
                         .as("no deadlock")

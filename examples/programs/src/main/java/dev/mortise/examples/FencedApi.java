@@ -24,7 +24,7 @@ public final class FencedApi {
     public static void main(String[] args) throws Exception {
         Options.run(args, Map.of(), options -> {
             Http http = new Http();
-            FencedApi unused = new FencedApi(options.folder().resolve("values"), http);
+            new FencedApi(options.folder().resolve("values"), http);
             http.start(
                     "api",
                     "curl -X PUT -H 'Fencing-Token: 8' -d new URL/values/a",

@@ -34,7 +34,7 @@ public final class PausedHolder {
             String store = options.text("--store").isEmpty() ? sqlite(folder) : options.text("--store");
             try (Http http = new Http();
                     LockClient locks = LockClient.connect(store)) {
-                FencedApi unused = new FencedApi(folder.resolve("values"), http);
+                new FencedApi(folder.resolve("values"), http);
                 AtomicReference<String> unfenced = new AtomicReference<>("");
                 http.route(
                         List.of("GET", "PUT"),
@@ -158,7 +158,7 @@ public final class PausedHolder {
                     amounts.add(balance.read().with(lease));
                 }
                 System.out.println(lease.token());
-                byte[] unused = System.in.readAllBytes();
+                System.in.readAllBytes();
                 for (int i = 0; i < balances.size(); i++) {
                     try {
                         balances.get(i).write().with(lease, plus(amounts.get(i), 1));

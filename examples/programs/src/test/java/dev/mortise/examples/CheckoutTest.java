@@ -7,7 +7,6 @@ import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
 import redis.clients.jedis.Jedis;
@@ -26,7 +25,7 @@ class CheckoutTest extends Programs {
         ServerProcess survivor = start(Checkout.class, sqlite());
         String cart = url(survivor, "cart");
         String payment = url(survivor, "payment");
-        CompletableFuture<String> unused = send("POST", url(killed, "payment") + "/pay/" + order);
+        send("POST", url(killed, "payment") + "/pay/" + order);
         awaitOutput(killed, "charging " + order);
         assertThat(post(payment + "/pay/" + order)).isEqualTo(RETRY);
         killed.kill();
@@ -96,7 +95,7 @@ class CheckoutTest extends Programs {
         String cart = url(survivor, "cart");
         String payment = url(survivor, "payment");
         String paying = post(shortCart + "/reserve/A1");
-        CompletableFuture<String> unused = send("POST", pay + paying);
+        send("POST", pay + paying);
         awaitOutput(killed, "charging " + paying);
         String abandoned = post(shortCart + "/reserve/A2");
 

@@ -35,7 +35,7 @@ class FencingTest extends Programs {
     @Test
     void theApiRefusesStaleAndMalformedTokens() throws Exception {
         Http http = own(new Http());
-        FencedApi unused = new FencedApi(data, http);
+        new FencedApi(data, http);
         URI value = URI.create(http.listen() + "/values/a");
         FencedApiClient api = new FencedApiClient(value);
         assertThat(api.get(8)).isEmpty();

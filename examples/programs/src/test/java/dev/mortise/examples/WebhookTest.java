@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.tck.testing.ServerProcess;
-import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 
 @RealTime
@@ -14,7 +13,7 @@ class WebhookTest extends Programs {
     @Test
     void aRedeliveryCompletesAnEventAfterACrashAndAFailedWrite() throws Exception {
         ServerProcess killed = start(Webhook.class, sqlite(), "--work", "10m");
-        CompletableFuture<String> unused = send("POST", url(killed, "webhook") + "/events/1");
+        send("POST", url(killed, "webhook") + "/events/1");
         awaitOutput(killed, "handling 1");
         String event = url(start(Webhook.class, sqlite(), "--work", "0"), "webhook") + "/events/1";
         assertThat(post(event)).isEqualTo(BUSY);

@@ -144,7 +144,7 @@ public final class Deadline implements AutoCloseable {
         long most = Math.min(nanos, left());
         try {
             if (most > 0) {
-                long unused = condition.awaitNanos(most);
+                condition.awaitNanos(most);
             }
         } catch (InterruptedException e) {
             throwOrDefer(e);

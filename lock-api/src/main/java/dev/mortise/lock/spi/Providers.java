@@ -142,7 +142,7 @@ public final class Providers {
                 throw new IllegalArgumentException("unknown option " + Claim.printable(name) + " for " + uri
                         + "; known: " + String.join(", ", known.keySet()));
             }
-            Object unused = option.parse(value);
+            option.parse(value);
         });
         return provider.open(uri.without(own), context);
     }

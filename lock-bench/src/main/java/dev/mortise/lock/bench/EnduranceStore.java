@@ -55,7 +55,7 @@ enum EnduranceStore {
             case REDIS -> redis("redis://", 1);
             case REDLOCK -> {
                 Running store = redis("redlock://", Tier.REDLOCK_SERVERS);
-                List<String> unused = RedlockLocks.initialise(store.uri(), Map.of());
+                RedlockLocks.initialise(store.uri(), Map.of());
                 yield store;
             }
             case ETCD -> {

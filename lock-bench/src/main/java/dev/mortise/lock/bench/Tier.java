@@ -45,8 +45,7 @@ enum Tier {
             case REDLOCK -> {
                 Servers servers = redis(REDLOCK_SERVERS);
                 // Otherwise the first client waits one longest lease.
-                List<String> unused = RedlockLocks.initialise(
-                        "redlock://" + new Target(this, servers.ports(), false).hosts(), Map.of());
+                RedlockLocks.initialise("redlock://" + new Target(this, servers.ports(), false).hosts(), Map.of());
                 yield servers;
             }
             case ETCD -> etcd(cluster);

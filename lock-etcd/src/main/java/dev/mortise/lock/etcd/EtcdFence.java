@@ -98,7 +98,7 @@ public final class EtcdFence {
             if (oldest.isEmpty() || oldest.get(0).getCreateRevision() != revision) {
                 return Optional.empty();
             }
-            long unused = StoredLayout.seconds(oldest.get(0).getValue().toString(StandardCharsets.UTF_8));
+            StoredLayout.seconds(oldest.get(0).getValue().toString(StandardCharsets.UTF_8));
             return Optional.of(new Cmp(oldest.get(0).getKey(), Cmp.Op.EQUAL, CmpTarget.createRevision(revision)));
         } catch (StoreFailure e) {
             throw e.withoutEffect().toException(JetcdTransport.SHOWN, "read the holder of " + keys);

@@ -83,7 +83,7 @@ final class Handover {
         if (!held.name().equals(heir.name())) {
             throw new IllegalArgumentException("heir must have the same lock name: " + heir + ", not " + held.claim());
         }
-        long unused = Settings.seconds(heir);
+        Settings.seconds(heir);
         StoredLayout keys = settings.keys(heir.name());
         try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
             while (mayAdopt(keys, held, heir, limit)) {

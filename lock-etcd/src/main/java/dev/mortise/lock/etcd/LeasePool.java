@@ -121,7 +121,7 @@ final class LeasePool {
         CountDownLatch own = new CountDownLatch(1);
         CountDownLatch other = inProgress.putIfAbsent(key, own);
         if (other != null) {
-            boolean unused = limit.await(other::await, () -> false);
+            limit.await(other::await, () -> false);
             return;
         }
         try {

@@ -27,7 +27,7 @@ record QueueView(List<Entry> ahead, long revision) {
      */
     static QueueView of(List<Entry> read, long revision) throws StoreFailure {
         for (Entry entry : read) {
-            long unused = StoredLayout.seconds(entry.value());
+            StoredLayout.seconds(entry.value());
         }
         List<Entry> ahead = new ArrayList<>(read);
         boolean truncated = read.size() >= LIMIT;

@@ -97,8 +97,7 @@ class BorrowedClientTest {
                         assertThat(locks.acquire(Holds.claim("c", LEASE), Duration.ZERO)
                                         .grant())
                                 .isPresent();
-                        Thread unused = EtcdStore.inAThread(
-                                new FutureTask<>(() -> locks.acquire(Holds.claim("c", LEASE), LEASE)));
+                        EtcdStore.inAThread(new FutureTask<>(() -> locks.acquire(Holds.claim("c", LEASE), LEASE)));
                         await().until(() -> server.metric(WATCHERS) == 2);
                         locks.close();
                     });

@@ -297,7 +297,7 @@ class EtcdBackendTest {
                     return true;
                 });
                 all.add(turns);
-                Thread unused = EtcdStore.inAThread(turns);
+                EtcdStore.inAThread(turns);
             }
             for (FutureTask<Boolean> turns : all) {
                 turns.get();
@@ -333,7 +333,7 @@ class EtcdBackendTest {
             Claim other = claim("heir");
             FutureTask<Grant> wait = new FutureTask<>(
                     () -> elsewhere.acquire(other, LONG).grant().orElseThrow());
-            Thread unused = EtcdStore.inAThread(wait);
+            EtcdStore.inAThread(wait);
             await().atMost(LONG).until(() -> queued("heir") == 2);
             AtomicReference<Attempt> passed = new AtomicReference<>();
             assertThat(backend.release(held.claim(), claim("heir"), passed::set))
@@ -381,7 +381,7 @@ class EtcdBackendTest {
                 FutureTask<Grant> wait = new FutureTask<>(
                         () -> backend.acquire(claim, LONG).grant().orElseThrow());
                 long transactions = store.server.calls("Txn");
-                Thread unused = EtcdStore.inAThread(wait);
+                EtcdStore.inAThread(wait);
                 await().atMost(LONG).until(() -> queued("passed") == 2);
                 assertThat(backend.release(held.claim())).isTrue();
                 Grant next = wait.get();
@@ -438,7 +438,7 @@ class EtcdBackendTest {
                 Claim claim = claim("between");
                 FutureTask<Grant> wait = new FutureTask<>(
                         () -> waiter.acquire(claim, LONG).grant().orElseThrow());
-                Thread unused = EtcdStore.inAThread(wait);
+                EtcdStore.inAThread(wait);
                 // Each client's first wait starts its watch.
                 await().atMost(LONG).until(() -> queued(own, "between") == 2);
                 long begun = watches + (i < 2 ? 1 : 0);
@@ -548,7 +548,7 @@ class EtcdBackendTest {
                             .claim();
                 });
                 waits.add(wait);
-                Thread unused = EtcdStore.inAThread(wait);
+                EtcdStore.inAThread(wait);
                 int come = i + 1;
                 await().atMost(LONG)
                         .until(() -> own.server.metric("etcd_debugging_mvcc_watcher_total") == come

@@ -316,7 +316,7 @@ class EtcdConnectionFaultTest {
 
     private static void releaseSoon(LockBackend client, Claim claim) {
         await().atMost(Duration.ofSeconds(15)).ignoreExceptions().until(() -> {
-            boolean unused = client.release(claim);
+            client.release(claim);
             return true;
         });
     }
@@ -648,7 +648,7 @@ class EtcdConnectionFaultTest {
             // The release uses another connection, and overtakes the delayed acquire.
             late.disconnectClients();
             await().atMost(Duration.ofSeconds(20)).ignoreExceptions().until(() -> {
-                boolean unused = slow.release(claim);
+                slow.release(claim);
                 return true;
             });
             late.deliver();
@@ -711,7 +711,7 @@ class EtcdConnectionFaultTest {
                 while (true) {
                     Claim claim = Holds.claim(own, LEASE);
                     far.acquire(claim, Duration.ofSeconds(60)).grant().ifPresent(grant -> far.renew(List.of(grant)));
-                    boolean unused = far.release(claim);
+                    far.release(claim);
                 }
             })));
         }

@@ -127,7 +127,7 @@ class HoldDeadlineTest {
                 together.await();
                 return lock.adopt(ticket);
             });
-            Thread unused = EtcdStore.inAThread(rival);
+            EtcdStore.inAThread(rival);
             together.await();
 
             List<Lease> adopted = Stream.of(lock.adopt(ticket), rival.get())

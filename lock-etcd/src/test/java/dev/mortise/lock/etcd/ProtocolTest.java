@@ -57,7 +57,7 @@ class ProtocolTest extends InterceptedFixture {
 
     private static FutureTask<Attempt> startWaiter(LockBackend by, Claim claim) {
         FutureTask<Attempt> wait = new FutureTask<>(() -> by.acquire(claim, Duration.ofMinutes(1)));
-        Thread unused = EtcdStore.inAThread(wait);
+        EtcdStore.inAThread(wait);
         await().until(() -> keys(claim.name() + "/" + claim.owner()) == 1);
         return wait;
     }

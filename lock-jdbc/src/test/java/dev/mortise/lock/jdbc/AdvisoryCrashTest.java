@@ -48,7 +48,7 @@ class AdvisoryCrashTest {
                     // The lease is shorter than the time between crashes. A lost release leaves an orphaned row, whose
                     // lease restarts with each clock step.
                     Hold hold = fixture.holds.sure(busy, "busy", Duration.ofMillis(200));
-                    boolean unused = answered(() -> fixture.holds.release(busy, hold));
+                    answered(() -> fixture.holds.release(busy, hold));
                 }
                 return null;
             });

@@ -110,7 +110,7 @@ final class AdvisoryHolder {
             }
             for (Claim claim : claims) {
                 try {
-                    boolean unused = client.release(claim);
+                    client.release(claim);
                 } catch (LockStoreException e) {
                     // The claim will expire.
                 }

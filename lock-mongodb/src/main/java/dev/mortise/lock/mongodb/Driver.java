@@ -18,7 +18,7 @@ final class Driver {
         try {
             // One class from each jar, because their versions can differ.
             for (Class<?> type : List.of(MongoClientSettings.class, MongoDatabase.class)) {
-                Object unused = type.getMethod("getTimeout", TimeUnit.class);
+                type.getMethod("getTimeout", TimeUnit.class);
             }
         } catch (NoSuchMethodException e) {
             throw LockStoreException.permanentFailure(

@@ -245,7 +245,7 @@ final class Acquisition {
                                         Duration.ofMillis(lease), Long.parseLong(Replies.text(token)), since)));
                             } else if (both.get(1) instanceof JedisDataException e
                                     && Failures.errorReply(e).mayHaveTakenEffect()) {
-                                Object unused = release.send(connection, wait, keys, next.owner());
+                                release.send(connection, wait, keys, next.owner());
                             } // Otherwise nothing was granted, and the waiter sends its own request.
                             Object response = both.get(0);
                             if (response instanceof JedisNoScriptException) {

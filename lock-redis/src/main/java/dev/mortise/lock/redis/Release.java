@@ -78,7 +78,7 @@ final class Release {
      */
     boolean tryRelease(Claim claim) {
         try {
-            boolean unused = release(claim);
+            release(claim);
             return true;
         } catch (LockStoreException e) {
             LOG.log(Level.DEBUG, "release of an abandoned acquire failed", e);

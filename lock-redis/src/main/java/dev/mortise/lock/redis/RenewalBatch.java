@@ -84,7 +84,7 @@ final class RenewalBatch {
         }
         CompletableFuture<?>[] all = calls.toArray(CompletableFuture<?>[]::new);
         if (background.await(CompletableFuture.anyOf(all), wait)) {
-            boolean unused = background.await(CompletableFuture.allOf(all), wait.part(quarter()));
+            background.await(CompletableFuture.allOf(all), wait.part(quarter()));
         }
         if (background.isClosed()) {
             results.failed(StoreFailure.closed());

@@ -49,7 +49,7 @@ final class Replicas {
         }
         boolean undone = false;
         try {
-            Object unused = release.send(connection, wait, keys, claim.owner());
+            release.send(connection, wait, keys, claim.owner());
             undone = true;
         } catch (JedisException e) {
             LOG.log(Level.DEBUG, "release of a grant with too few replicas", e);

@@ -128,7 +128,7 @@ class AttackTest {
 
     private static void releaseQuietly(RedisBackend backend, Claim claim) {
         try {
-            boolean unused = backend.release(claim);
+            backend.release(claim);
         } catch (LockStoreException e) {
             // The lease expires by itself.
         }

@@ -86,6 +86,6 @@ final class Connections implements AutoCloseable {
     public void close() {
         timer.stop();
         resolver.close();
-        var unused = group.shutdownGracefully(0, 2, TimeUnit.SECONDS).awaitUninterruptibly(2, TimeUnit.SECONDS);
+        group.shutdownGracefully(0, 2, TimeUnit.SECONDS).awaitUninterruptibly(2, TimeUnit.SECONDS);
     }
 }

@@ -223,8 +223,7 @@ class ModelTest {
                 case 14 -> {
                     // Delete a key, as if it had expired.
                     boolean key = random.nextBoolean();
-                    Object unused = server.ask(
-                            "DEL", "mortise:redlock:" + (key ? "lock:" : "fence:") + StoredLayout.encode(name));
+                    server.ask("DEL", "mortise:redlock:" + (key ? "lock:" : "fence:") + StoredLayout.encode(name));
                     if (key) {
                         model.dropKey(name);
                     } else {
@@ -234,7 +233,7 @@ class ModelTest {
                 default -> {
                     int what = random.nextInt(40);
                     if (what < 4) {
-                        Object unused = server.ask("FLUSHALL");
+                        server.ask("FLUSHALL");
                         model.flush();
                     } else if (what < 8 && restarts < 12) {
                         restarts++;

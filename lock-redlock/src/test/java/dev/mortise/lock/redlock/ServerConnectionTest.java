@@ -44,7 +44,7 @@ class ServerConnectionTest {
                     .atMost(Duration.ofSeconds(20))
                     .ignoreException(SocketTimeoutException.class)
                     .until(() -> {
-                        CompletableFuture<?> unused = call(connection);
+                        call(connection);
                         try (Socket second = server.accept()) {
                             return second.isConnected();
                         }

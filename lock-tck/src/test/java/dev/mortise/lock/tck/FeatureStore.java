@@ -179,7 +179,7 @@ final class FeatureStore implements Store, Faults {
         @Override
         public OptionalLong advance(Claim by, long from, long to) {
             if (wrong == Wrong.SWALLOWS_INTERRUPT) {
-                boolean unused = Thread.interrupted();
+                Thread.interrupted();
             }
             if (wrong == Wrong.LISTS_MARKS) {
                 records.put(by.name(), Holder.of(by.owner(), to, Duration.ZERO));

@@ -157,7 +157,7 @@ final class RoutineStore implements Store, Faults {
             }
             Attempt attempt = memory.acquire(claim, patience);
             if (wrong == Wrong.TRUSTS_NOTIFICATIONS && attempt.grant().isEmpty()) {
-                boolean unused = notifications(claim).tryAcquire(patience.toNanos(), TimeUnit.NANOSECONDS);
+                notifications(claim).tryAcquire(patience.toNanos(), TimeUnit.NANOSECONDS);
             }
             return attempt;
         }

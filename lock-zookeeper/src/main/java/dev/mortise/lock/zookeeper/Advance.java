@@ -110,7 +110,7 @@ final class Advance {
                 throw Failures.ofCode(reply.code(), path);
             }
         } else if (reply.is(Code.NONODE)) {
-            Reply unused = new RootNode(settings.paths(), "").ensure(session, limit);
+            new RootNode(settings.paths(), "").ensure(session, limit);
         } else if (!reply.isOk() && !reply.is(Code.BADVERSION) && !reply.is(Code.NODEEXISTS)) {
             throw Failures.ofCode(reply.code(), path);
         }

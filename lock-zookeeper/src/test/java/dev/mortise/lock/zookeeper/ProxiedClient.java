@@ -177,7 +177,7 @@ final class ProxiedClient implements AutoCloseable {
     /** Sends one release, and returns whether the store acknowledged it. */
     boolean undo(Claim claim) {
         try {
-            boolean unused = backend.release(claim);
+            backend.release(claim);
             return true;
         } catch (LockStoreException e) {
             return false;

@@ -514,7 +514,7 @@ class ZooKeeperBackendTest {
             default -> DeleteFault.NONE;
         })) {
             Claim claim = claim(name(), LEASE);
-            Grant unused = granted(backend, claim);
+            granted(backend, claim);
             assertThat(backend.release(claim)).isTrue();
             // The keeper may have sent further deletes.
             assertThat(tries.get()).isGreaterThanOrEqualTo(3);
@@ -530,7 +530,7 @@ class ZooKeeperBackendTest {
                 openWithDeleteFaults(() -> tries.incrementAndGet() % 2 == 1 ? DeleteFault.REFUSED : DeleteFault.NONE)) {
             for (int i = 0; i < 300; i++) {
                 Claim claim = claim(name, LEASE);
-                Grant unused = granted(backend, claim);
+                granted(backend, claim);
                 assertThat(backend.release(claim)).as("release %d", i).isTrue();
             }
         }

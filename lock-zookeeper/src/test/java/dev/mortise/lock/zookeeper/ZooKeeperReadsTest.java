@@ -72,7 +72,7 @@ class ZooKeeperReadsTest {
     @BeforeEach
     void useTheName() throws InterruptedException {
         a.release(a.take());
-        List<String> unused = a.takeRequests();
+        a.takeRequests();
     }
 
     @AfterEach
@@ -115,7 +115,7 @@ class ZooKeeperReadsTest {
                     },
                     callTimeout,
                     ZooKeeperBackend.LAST_NUMBER);
-            List<String> unused = takeRequests();
+            takeRequests();
         }
 
         Claim take() throws InterruptedException {
@@ -326,7 +326,7 @@ class ZooKeeperReadsTest {
     @Test
     void onlyJoinsCountAgainstTheLimitOfAcquires() throws Exception {
         Client busy = new Client(LONGEST);
-        Claim unused = busy.take();
+        busy.take();
         int before = busy.count();
         busy.proxy.requests(TcpProxy.Mode.HOLD);
         List<Thread> threads = new ArrayList<>();
@@ -358,7 +358,7 @@ class ZooKeeperReadsTest {
             FutureTask<Grant> two = c.waits(second);
             Claim third = claim();
             FutureTask<Grant> three = d.waits(third);
-            List<String> unused = a.takeRequests();
+            a.takeRequests();
             Claim last = claim();
             FutureTask<Grant> four = a.waits(last);
             await().atMost(LONGEST).until(() -> a.count() == 6);

@@ -126,9 +126,9 @@ class ZooKeeperRightsTest {
     private static void give(String path, int rights, String user, String password) throws Exception {
         List<ACL> acl = only(rights, user, password);
         if (inspector.exists(path, false) == null) {
-            String unused = inspector.create(path, new byte[0], acl, CreateMode.PERSISTENT);
+            inspector.create(path, new byte[0], acl, CreateMode.PERSISTENT);
         } else {
-            Stat unused = inspector.setACL(path, acl, -1);
+            inspector.setACL(path, acl, -1);
         }
     }
 
@@ -212,7 +212,7 @@ class ZooKeeperRightsTest {
     @Test
     void aRootThatAnAdministratorMadeSuffices() throws Exception {
         give(PATH, Perms.ADMIN, "somebody", "else");
-        String unused = inspector.create(
+        inspector.create(
                 PATH + "/mortise",
                 bytes("mortise 1"),
                 only(Perms.READ | Perms.CREATE, "least", "secret"),
@@ -280,7 +280,7 @@ class ZooKeeperRightsTest {
     void revokedPermissionFailsTheNextAcquire() throws Exception {
         try (LockBackend backend = least()) {
             Grant held = acquire(backend, "a");
-            Stat unused = inspector.setACL(PATH + "/mortise", only(Perms.READ, "least", "secret"), -1);
+            inspector.setACL(PATH + "/mortise", only(Perms.READ, "least", "secret"), -1);
             refused(() -> acquire(backend, "new name"), "secret")
                     .contains("NOAUTH", PATH + "/mortise", "docs/stores/zookeeper.md");
             assertThat(backend.renew(List.of(held)).live()).hasSize(1);

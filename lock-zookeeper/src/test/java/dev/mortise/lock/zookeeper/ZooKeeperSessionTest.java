@@ -334,7 +334,7 @@ class ZooKeeperSessionTest {
                 Hold hold = holds.take(client.backend, claim, LONGEST)
                         .orElseThrow(() -> new AssertionError("forgotten: " + claim));
                 TimeUnit.MICROSECONDS.sleep(RANDOM.nextInt(3_000));
-                boolean unused = client.release(hold);
+                client.release(hold);
                 count++;
             } catch (LockStoreException e) {
                 client.undoUntilAcknowledged(claim);
@@ -465,7 +465,7 @@ class ZooKeeperSessionTest {
         try {
             // Both clients compete for the session. Every renewal's result must still be correct.
             for (int i = 0; i < 5; i++) {
-                RenewalResult unused = a.renew(hold);
+                a.renew(hold);
             }
         } finally {
             thief.close();
@@ -632,7 +632,7 @@ class ZooKeeperSessionTest {
             }
             try {
                 // A grant that arrives despite the interrupt is released below.
-                Attempt unused = task.get(20, TimeUnit.SECONDS);
+                task.get(20, TimeUnit.SECONDS);
             } catch (ExecutionException e) {
                 assertThat(e.getCause()).isInstanceOfAny(InterruptedException.class, LockStoreException.class);
             }

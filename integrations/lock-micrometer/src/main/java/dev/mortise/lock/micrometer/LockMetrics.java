@@ -193,7 +193,7 @@ public final class LockMetrics implements LockListener, MeterBinder {
     /** Registers every outcome's counter, so that the first failure shows as an increase. */
     private AtomicLong registerJob(String job) {
         for (JobEvent.Kind kind : JobEvent.Kind.values()) {
-            Counter unused = jobCalls(job, kind);
+            jobCalls(job, kind);
         }
         AtomicLong millis = new AtomicLong();
         TimeGauge.builder("mortise.job.last.success", millis, TimeUnit.MILLISECONDS, AtomicLong::get)

@@ -54,7 +54,7 @@ public final class AsyncCall<T extends @Nullable Object> {
             work = CompletableFuture.failedFuture(e);
         }
         // The release blocks, so it must leave the completing thread, which may be an event loop.
-        CompletionStage<?> unused = work.whenComplete(
+        work.whenComplete(
                 (value, error) -> engine.context().workers().completions().execute(() -> finish(lease, value, error)));
     }
 

@@ -275,7 +275,7 @@ public final class Engine {
 
     private <E extends Exception> void runInside(Iterator<Lease> rest, Action<E> body) throws E {
         if (rest.hasNext()) {
-            boolean unused = this.<E>runIfPresent(Optional.of(rest.next()), lease -> runInside(rest, body));
+            this.<E>runIfPresent(Optional.of(rest.next()), lease -> runInside(rest, body));
         } else {
             body.run();
         }

@@ -216,7 +216,7 @@ public final class EngineContext {
             // The client's timer is not used, because it stops when the client closes.
             CountDownLatch latch = new CountDownLatch(1);
             CompletableFuture<?> unused = done.whenComplete((value, error) -> latch.countDown());
-            boolean unusedResult = latch.await(nanos, TimeUnit.NANOSECONDS);
+            latch.await(nanos, TimeUnit.NANOSECONDS);
         } else {
             CompletableFuture<Void> timeout = new CompletableFuture<>();
             time.schedule(Duration.ofNanos(Math.max(0, nanos)), () -> timeout.complete(null));

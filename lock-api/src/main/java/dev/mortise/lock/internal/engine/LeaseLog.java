@@ -84,7 +84,7 @@ final class LeaseLog {
             }
             lastOmitted = message;
             if (omitted++ == 0 && context.isOpen()) {
-                Alarms.Alarm unused = context.alarms().at(windowEnd, this::summarise);
+                context.alarms().at(windowEnd, this::summarise);
             }
         }
 

@@ -96,7 +96,7 @@ public final class Marks {
     }
 
     private void set(String name, long from, long to) {
-        OptionalLong unused = backend.advance(newClaim(name), from, to);
+        backend.advance(newClaim(name), from, to);
     }
 
     private long read(String name) {

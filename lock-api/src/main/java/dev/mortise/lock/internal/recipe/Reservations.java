@@ -256,7 +256,7 @@ public final class Reservations {
             }
         }
         if (!confirmed) {
-            Boolean unused = Patience.ofCleanup(context).retryingUninterruptibly(() -> {
+            Patience.ofCleanup(context).retryingUninterruptibly(() -> {
                 if (deadline(read(digest, names)).isPresent() || !flush(digest, options)) {
                     throw LockStoreException.transientFailure(
                             context.store(),

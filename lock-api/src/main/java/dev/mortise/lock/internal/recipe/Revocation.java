@@ -9,7 +9,6 @@ import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.LockBackend;
-import dev.mortise.lock.spi.Renewal;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -62,7 +61,7 @@ public final class Revocation {
         Patience limit = Patience.ofCleanup(context);
         return limit.retryingUninterruptibly(() -> backend.adopt(grantOf(name, holder), heir))
                 .map(grant -> {
-                    boolean unused = limit.retryingUninterruptibly(() -> backend.release(heir));
+                    limit.retryingUninterruptibly(() -> backend.release(heir));
                     return Duration.ZERO;
                 });
     }
@@ -108,10 +107,10 @@ public final class Revocation {
         // The heir is never undone, even after an unknown outcome: it is what keeps the next holder out.
         Claim broken = context.limited(Claim.of(name, brokenOwner(), closed), Nanos.of(closed));
         return Patience.ofCleanup(context)
-                .retryingUninterruptibly(() -> backend.adopt(grantOf(name, holder), broken)
-                        .map(heir -> {
+                .retryingUninterruptibly(
+                        () -> backend.adopt(grantOf(name, holder), broken).map(heir -> {
                             // A store may start the heir's lease before the holder's last renewal.
-                            Renewal unused = backend.renew(List.of(heir));
+                            backend.renew(List.of(heir));
                             return context.guarantees().freedWithin(closed);
                         }));
     }

@@ -40,7 +40,7 @@ public final class TermThread implements Term {
 
     private void run(Engine engine, Lease lease, LockBody<?> body) {
         try {
-            boolean unused = engine.call(lease, held -> lead(held, body));
+            engine.call(lease, held -> lead(held, body));
         } catch (LeaseLostException | InterruptedException e) {
             LOG.log(Level.DEBUG, "a leader has stepped down: " + lease);
         } catch (Throwable e) {

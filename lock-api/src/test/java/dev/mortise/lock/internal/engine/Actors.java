@@ -121,7 +121,7 @@ public final class Actors extends Workers {
 
         @Override
         public void await(CompletableFuture<?> done) throws InterruptedException {
-            CompletableFuture<?> unused = done.whenComplete((value, error) -> actor.wake());
+            done.whenComplete((value, error) -> actor.wake());
             while (!done.isDone()) {
                 if (Thread.interrupted()) {
                     throw new InterruptedException();

@@ -303,7 +303,7 @@ class EngineTest {
         Lease lease = acquire(a);
         a.stop(Duration.ofMinutes(1));
         world.advance(LEASE);
-        CompletableFuture<Optional<Lease>> unused = a.engine.acquireAsync("n", OPTIONS, 0);
+        a.engine.acquireAsync("n", OPTIONS, 0);
         assertThat(lossOf(lease).map(Loss::reason)).contains(Loss.Reason.EXPIRED);
     }
 
@@ -498,12 +498,10 @@ class EngineTest {
         List<Integer> served = new ArrayList<>();
         for (int i = 0; i < 1000; i++) {
             int number = i;
-            CompletableFuture<Void> unused = a.engine
-                    .acquireAsync("n", OPTIONS, Nanos.FOREVER)
-                    .thenAccept(lease -> {
-                        served.add(number);
-                        releaseAsync(lease.orElseThrow());
-                    });
+            a.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER).thenAccept(lease -> {
+                served.add(number);
+                releaseAsync(lease.orElseThrow());
+            });
         }
         int before = a.calls;
         world.advance(Duration.ofSeconds(10));
@@ -700,7 +698,7 @@ class EngineTest {
         advance(10);
         int calls = b.calls;
         b.events.clear();
-        CompletableFuture<Boolean> unused = b.engine.release(holdOf(held), task -> world.schedule(Duration.ZERO, task));
+        b.engine.release(holdOf(held), task -> world.schedule(Duration.ZERO, task));
         advance(10);
         assertThat(next.join()).isPresent();
         assertThat(b.calls - calls).isEqualTo(2);

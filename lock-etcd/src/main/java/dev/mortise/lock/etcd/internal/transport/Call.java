@@ -72,7 +72,7 @@ public final class Call<R> {
                     pending.forEach(silent -> transport.failOver(silent.connection(), true));
                     send();
                 } else {
-                    boolean unused = limit.part(nextSend.left()).await(responses::tryAcquire, transport::isClosed);
+                    limit.part(nextSend.left()).await(responses::tryAcquire, transport::isClosed);
                 }
             }
         } finally {

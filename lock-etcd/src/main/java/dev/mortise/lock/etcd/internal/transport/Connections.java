@@ -63,7 +63,7 @@ public final class Connections {
     public record Address(String host, int port) {
         public Address {
             try {
-                URI unused = new URI(null, null, host, port, null, null, null);
+                new URI(null, null, host, port, null, null, null);
             } catch (URISyntaxException e) {
                 throw new IllegalArgumentException("etcd's client cannot use the host name '" + host
                         + "': use its IP address, or an alias with only letters, digits and hyphens");
@@ -256,7 +256,7 @@ public final class Connections {
         for (Server server : servers) {
             try {
                 // Channels log errors if their event loop ends first.
-                boolean unused = server.channel().awaitTermination(1, TimeUnit.SECONDS);
+                server.channel().awaitTermination(1, TimeUnit.SECONDS);
             } catch (InterruptedException e) {
                 interrupted = true;
             }

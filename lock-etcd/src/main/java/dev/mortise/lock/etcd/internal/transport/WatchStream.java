@@ -77,7 +77,7 @@ final class WatchStream implements StreamObserver<WatchResponse> {
     }
 
     void start() {
-        StreamObserver<WatchRequest> unused = ClientCalls.asyncBidiStreamingCall(call, this);
+        ClientCalls.asyncBidiStreamingCall(call, this);
     }
 
     /** Whether this stream is open and goes to the server in use. */

@@ -1,6 +1,5 @@
 package dev.mortise.lock.jdbc.internal.connection;
 
-import java.lang.reflect.Method;
 import java.sql.Connection;
 import java.sql.DatabaseMetaData;
 import java.sql.Driver;
@@ -120,7 +119,7 @@ public final class Drivers {
     /** Whether the type exists, and has this public method without parameters. */
     public static boolean has(String type, String method) {
         try {
-            Method unused = load(type).getMethod(method);
+            load(type).getMethod(method);
             return true;
         } catch (ReflectiveOperationException e) {
             return false;

@@ -182,7 +182,7 @@ public final class PooledSessions implements SessionSource {
                 timer.shutdownNow();
                 done.countDown();
             });
-            boolean unused = Deadline.after(callTimeout.dividedBy(2)).awaitUninterruptibly(done::await);
+            Deadline.after(callTimeout.dividedBy(2)).awaitUninterruptibly(done::await);
         }
     }
 }

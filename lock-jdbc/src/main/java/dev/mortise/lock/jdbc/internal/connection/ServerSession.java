@@ -152,7 +152,7 @@ public abstract class ServerSession implements Session {
     private boolean restored() {
         try {
             // Fails if the driver has closed the connection.
-            boolean unused = connection.getAutoCommit();
+            connection.getAutoCommit();
             if (timeout >= 0 && limitMillis < RESTORE_MILLIS) {
                 connection.setNetworkTimeout(Runnable::run, RESTORE_MILLIS);
             }

@@ -85,12 +85,12 @@ public final class TableBackend implements LockBackend {
         String name = "mortise-probe \"'\\";
         Claim claim = Claim.of(name, "probe~" + Ids.uuid(), guarantees().shortestLease());
         Grant grant = claim.granted(claim.lease(), 1, 0);
-        Renewal unusedRenewal = renew(List.of(grant));
+        renew(List.of(grant));
         // This also reads the row.
-        Optional<Grant> unusedHeir = adopt(grant, claim);
-        boolean unusedRelease = release(claim);
-        OptionalLong unusedMark = advance(claim, -1, 1);
-        Map<String, Holder> unusedHolders = holders(name, 1);
+        adopt(grant, claim);
+        release(claim);
+        advance(claim, -1, 1);
+        holders(name, 1);
     }
 
     /** Returns how many rows it deleted. */

@@ -93,7 +93,7 @@ public final class ApplicationCluster implements Servers {
      */
     private void provokeRedirect(String key) {
         try {
-            String unused = client.get(key);
+            client.get(key);
         } catch (JedisException e) {
             System.getLogger(ApplicationCluster.class.getName())
                     .log(System.Logger.Level.DEBUG, "discovering a new master", e);

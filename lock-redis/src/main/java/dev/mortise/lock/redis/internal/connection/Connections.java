@@ -126,7 +126,7 @@ public final class Connections implements AutoCloseable {
         if (!servers.isCluster()) {
             return List.of(0);
         }
-        boolean unused = background.await(refresh(null), wait);
+        background.await(refresh(null), wait);
         Map<HostAndPort, Integer> slots = new HashMap<>();
         for (int slot = 0; slot < SlotMap.SLOTS; slot++) {
             HostAndPort master = servers.master(slot);
@@ -203,7 +203,7 @@ public final class Connections implements AutoCloseable {
             // The first redirect is followed at once. Later ones mean that the servers do not agree yet.
             Deadline pause = wait.part(next != null && retries == 0 ? 0 : PAUSE * Math.min(4, retries + 1));
             if (next == null || !next.asking()) {
-                boolean unused = background.await(refresh(server), wait.part(wait.left() / 4));
+                background.await(refresh(server), wait.part(wait.left() / 4));
             }
             wait.pause(Math.min(pause.left(), wait.left() / 2));
         }
@@ -317,6 +317,6 @@ public final class Connections implements AutoCloseable {
                 done.countDown();
             }
         });
-        boolean unused = Deadline.after(callTimeout.dividedBy(4)).awaitUninterruptibly(done::await);
+        Deadline.after(callTimeout.dividedBy(4)).awaitUninterruptibly(done::await);
     }
 }

@@ -130,7 +130,7 @@ public final class TimedConnection {
                     jedis.sendCommand(request);
                 }
                 // Flushes, and reads nothing.
-                List<Object> unused = jedis.getMany(0);
+                jedis.getMany(0);
             });
             return asking ? withoutAsking(jedis.getMany(2 * requests.size())) : jedis.getMany(requests.size());
         } catch (JedisConnectionException e) {

@@ -296,7 +296,7 @@ public final class Acquisition {
                 // Rivals that all wait for an unresponsive server would block each other until they time out.
                 int number = round;
                 contestedRound = number;
-                Runnable unused = quorum.after(CONTESTED_WAIT, () -> contested(number));
+                quorum.after(CONTESTED_WAIT, () -> contested(number));
             }
             return null;
         }

@@ -82,7 +82,7 @@ final class PendingReleases {
             backlog.retrying = true;
             pause = backlog.backoff.next();
         }
-        Runnable unused = quorum.after(pause, () -> retry(node));
+        quorum.after(pause, () -> retry(node));
     }
 
     /** Retries the oldest release alone, so that a server that is down gets few requests. */
@@ -127,7 +127,7 @@ final class PendingReleases {
         if (acknowledged) {
             retry(node);
         } else {
-            Runnable unused = quorum.after(pause, () -> retry(node));
+            quorum.after(pause, () -> retry(node));
         }
     }
 }

@@ -81,7 +81,7 @@ public final class Protocol {
 
     /** Reads the servers' state six times per longest lease, so that an idle client also repairs them. */
     private void watch() {
-        Runnable unused = quorum.after(quorum.terms().longestMillis() * Quorum.MILLI / 6, () -> {
+        quorum.after(quorum.terms().longestMillis() * Quorum.MILLI / 6, () -> {
             if (quorum.isClosed()) {
                 return;
             }

@@ -285,7 +285,7 @@ public final class Quorum {
         if (nanos <= 0) {
             future.complete(null);
         } else {
-            Runnable unused = alarm.after(nanos, () -> future.complete(null));
+            alarm.after(nanos, () -> future.complete(null));
         }
         return future;
     }

@@ -77,7 +77,7 @@ public final class Regain {
             }
             running = true;
         }
-        Runnable unused = quorum.after(DELAY, this::confirm);
+        quorum.after(DELAY, this::confirm);
     }
 
     synchronized void released(String owner) {
@@ -178,7 +178,7 @@ public final class Regain {
             }
             tries = jobs.values().stream().mapToInt(job -> job.tries).min().orElse(0);
         }
-        Runnable unused = quorum.after(Math.max(1, tries) * DELAY, this::confirm);
+        quorum.after(Math.max(1, tries) * DELAY, this::confirm);
     }
 
     private synchronized List<Kept> remaining(List<Job> some) {

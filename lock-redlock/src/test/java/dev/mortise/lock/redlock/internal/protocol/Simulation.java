@@ -705,7 +705,7 @@ final class Simulation {
         c.attemptOwners[name] = owner;
         Acquisition attempt = c.protocol.acquire(nameOf(name), owner, leaseMillis, 60_000_000_000L);
         c.attempts[name] = attempt;
-        CompletableFuture<Outcome> unused = attempt.outcome().whenComplete((outcome, failure) -> {
+        attempt.outcome().whenComplete((outcome, failure) -> {
             c.attempts[name] = null;
             c.attemptOwners[name] = null;
             if (outcome instanceof Outcome.Granted granted) {
@@ -769,7 +769,7 @@ final class Simulation {
         if (claim != null && c.unknown[name] == claim) {
             c.unknown[name] = null;
             log(() -> "c" + c.id + ": release unknown " + claim.owner);
-            CompletableFuture<Boolean> unused = c.protocol.release(nameOf(name), claim.owner);
+            c.protocol.release(nameOf(name), claim.owner);
             checkNoKeyRemains(name, claim.owner, false);
         }
     }
@@ -809,7 +809,7 @@ final class Simulation {
         claim.ended = now;
         c.holds[name] = null;
         log(() -> "c" + c.id + ": release " + claim.owner);
-        CompletableFuture<Boolean> unused = c.protocol.release(nameOf(name), claim.owner);
+        c.protocol.release(nameOf(name), claim.owner);
         checkNoKeyRemains(name, claim.owner, false);
     }
 
@@ -829,32 +829,30 @@ final class Simulation {
         log(() -> "c" + c.id + ": renew " + kept.size());
         long[] deadlines =
                 renewed.stream().mapToLong(claim -> claim.untilTicker).toArray();
-        CompletableFuture<RenewalBatch.Result> unused = c.protocol
-                .renew(kept, deadlines)
-                .whenComplete((renewal, failure) -> {
-                    for (int i = 0; renewal != null && i < kept.size(); i++) {
-                        Claim claim = renewed.get(i);
-                        State state = renewal.states().get(i);
-                        log(() -> "c" + c.id + ": " + claim.owner + " is " + state);
-                        if (claim.ended >= 0 || now >= claim.until) {
-                            continue;
-                        }
-                        if (state == State.ENDED) {
-                            claim.ended = now;
-                            c.holds[claim.name] = null;
-                        } else if (state == State.LIVE) {
-                            int really = reallyKept.get(kept)[i];
-                            if (really < majority) {
-                                found(Property.S6, "confirmed " + claim.owner + ", kept by " + really + " servers");
-                            }
-                            claim.renewed.add(sent);
-                            long since = mutant == Mutant.M16_RENEWED_FROM_REPLY ? c.ticker() : renewal.since();
-                            if (c.when(since + claim.leaseMillis * 1_000_000) > claim.until) {
-                                setDeadline(c, claim, since);
-                            }
-                        }
+        c.protocol.renew(kept, deadlines).whenComplete((renewal, failure) -> {
+            for (int i = 0; renewal != null && i < kept.size(); i++) {
+                Claim claim = renewed.get(i);
+                State state = renewal.states().get(i);
+                log(() -> "c" + c.id + ": " + claim.owner + " is " + state);
+                if (claim.ended >= 0 || now >= claim.until) {
+                    continue;
+                }
+                if (state == State.ENDED) {
+                    claim.ended = now;
+                    c.holds[claim.name] = null;
+                } else if (state == State.LIVE) {
+                    int really = reallyKept.get(kept)[i];
+                    if (really < majority) {
+                        found(Property.S6, "confirmed " + claim.owner + ", kept by " + really + " servers");
                     }
-                });
+                    claim.renewed.add(sent);
+                    long since = mutant == Mutant.M16_RENEWED_FROM_REPLY ? c.ticker() : renewal.since();
+                    if (c.when(since + claim.leaseMillis * 1_000_000) > claim.until) {
+                        setDeadline(c, claim, since);
+                    }
+                }
+            }
+        });
     }
 
     private void write(Client c, long after) {
@@ -1020,18 +1018,18 @@ final class Simulation {
             }
             case START -> {
                 if (runs) {
-                    CompletableFuture<Void> unused = c.protocol.start();
+                    c.protocol.start();
                 }
             }
             case REPLACE -> {
                 if (runs) {
-                    CompletableFuture<List<String>> unused = c.protocol.replace();
+                    c.protocol.replace();
                 }
             }
             case REPAIR -> {
                 if (runs) {
                     repaired = true;
-                    CompletableFuture<List<String>> unused = c.protocol.initialise();
+                    c.protocol.initialise();
                 }
             }
         }

@@ -74,7 +74,7 @@ final class MarkWatch implements AutoCloseable {
                     }
                 } while (!pause());
             } catch (RuntimeException e) {
-                boolean unused = pause(); // Connecting can fail while the fault lasts.
+                pause(); // Connecting can fail while the fault lasts.
             }
         }
         return null;
