@@ -28,10 +28,16 @@ final class ReplicaSet implements AutoCloseable {
     ReplicaSet() throws IOException {
         List<Document> configured = new ArrayList<>();
         for (int i = 0; i < 3; i++) {
-            // Streaming sends nearly every write by itself, for which three members need more than two cores under
-            // load.
+            // By default, nearly every write is replicated by itself, for which three members need more than two cores
+            // under load.
             MongoServer member = new MongoServer(
-                    "--replSet", "rs", "--oplogSize", "200", "--setParameter=oplogFetcherUsesExhaust=false");
+                    "--replSet",
+                    "rs",
+                    "--oplogSize",
+                    "200",
+                    "--setParameter=oplogFetcherUsesExhaust=false",
+                    "--setParameter=oplogBatchDelayMillis=20",
+                    "--setParameter=replWriterThreadCount=1");
             members.add(member);
             proxies.add(new TcpProxy(member.port()));
             addresses.add(new MemberAddress(
