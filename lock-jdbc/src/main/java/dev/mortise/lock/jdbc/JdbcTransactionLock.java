@@ -74,7 +74,9 @@ import java.util.concurrent.TimeUnit;
  * <p>A transaction that stays open, for example in a hung client, keeps its locks until the server ends it. Set
  * {@code idle_in_transaction_session_timeout} or {@code idle_transaction_timeout} to limit that. Two transactions that
  * take two locks in opposite order deadlock, and the database fails one of them with an {@link SQLException}. On H2 the
- * call polls, so the deadlock is not detected and only the patience ends the wait.
+ * call polls, so the deadlock is not detected and only the patience ends the wait. On MariaDB and MySQL, a lock that is
+ * not the transaction's first statement can also get the deadlock error 1213 when the transaction that created the
+ * name's row rolls back.
  *
  * <p>Instances are stateless and thread-safe. A connection is used only by the calling thread, during the call.
  */
@@ -103,7 +105,8 @@ public final class JdbcTransactionLock {
      * <p>Only the patience limits the wait. The caller's {@code lock_timeout}, {@code statement_timeout},
      * {@code innodb_lock_wait_timeout}, {@code max_statement_time} and {@code LOCK_TIMEOUT} do not apply. The driver's
      * socket timeout does apply, and breaks the connection. An interrupt ends the wait within about two seconds, or
-     * within twice PostgreSQL's {@code deadlock_timeout} if that is longer.
+     * within twice PostgreSQL's {@code deadlock_timeout} if that is longer. On MySQL, an attempt can exceed its
+     * patience by a second while another transaction creates the name's row.
      *
      * @param transaction the caller's connection, with auto-commit off; this method neither commits nor closes it
      * @param name the lock's name, which follows the same rules as the name of a lease
