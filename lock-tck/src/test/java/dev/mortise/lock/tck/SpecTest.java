@@ -37,6 +37,10 @@ class SpecTest {
             Map.entry('9', "Optional features"),
             Map.entry('C', "The client"));
 
+    /** The page's introduction states these once. */
+    private static final List<Rule.Scope> DEFAULT_SCOPES =
+            List.of(Rule.Scope.ALWAYS, Rule.Scope.ROUTINE, Rule.Scope.CLIENT);
+
     /** spec.md matches the tested rules word for word. */
     @Test
     void specMatchesTestedRules() throws IOException {
@@ -53,7 +57,7 @@ class SpecTest {
         }
     }
 
-    /** The quick start and the reference compile against a stub of the author's backend. lock-mongodb checks the rest. */
+    /** The quick start and the reference compile. lock-mongodb checks the rest. */
     @Test
     void readmeCompiles(@TempDir Path folder) throws IOException {
         String readme = Files.readString(Path.of("README.md")).split("## The backend", 2)[0]
@@ -65,17 +69,6 @@ class SpecTest {
             classes.put(block.group(2), block.group(1));
         }
         assertThat(classes).containsOnlyKeys("MyBackendTest", "MyStore");
-        classes.put("MyBackend", """
-                package my;
-                import dev.mortise.lock.spi.*;
-                record MyBackend(int port, BackendContext context) implements LockBackend {
-                    public Guarantees guarantees() { return null; }
-                    public Attempt acquire(Claim claim, java.time.Duration patience) { return null; }
-                    public Renewal renew(java.util.Collection<Grant> grants) { return null; }
-                    public boolean release(Claim claim) { return false; }
-                    public void close() {}
-                }
-                """);
         List<String> arguments = new ArrayList<>(
                 List.of("-d", folder.toString(), "-proc:none", "-cp", System.getProperty("java.class.path")));
         for (Map.Entry<String, String> each : classes.entrySet()) {
@@ -118,15 +111,9 @@ class SpecTest {
             }
             text.append(String.format(Locale.ROOT, "- **%s** %s%n", rule.number(), rule.must));
             text.append(String.format(Locale.ROOT, "  *%s*%n", rule.intent));
-            text.append(String.format(
-                    Locale.ROOT,
-                    "  Holds: %s. Test: `%s`%n",
-                    rule.scope.text,
-                    rule.scope == Rule.Scope.CLIENT
-                            ? "SimulationTest"
-                            : tests(rule).get(0)));
-            if (rule.scope != Rule.Scope.CLIENT) {
-                text.append(String.format(Locale.ROOT, "  Check: %s%n", rule.check));
+            if (!DEFAULT_SCOPES.contains(rule.scope)) {
+                String scope = "Holds: " + rule.scope.text;
+                text.append(String.format(Locale.ROOT, "  %s.%n", scope.replace("Holds: always; tested", "Tested")));
             }
         }
         return text.toString();
