@@ -25,6 +25,9 @@ public final class ConformanceTable {
     static final Path FILE = Path.of("../docs/conformance.md");
     private static final Pattern RULE = Pattern.compile("\\d+\\.\\d+");
 
+    /** The rules that the table abbreviates as "hand-over". */
+    private static final String HAND_OVER = "7.1 7.2 7.3 7.4 7.5 7.9 7.14 9.10 9.11 9.12 9.13 9.14 9.15";
+
     /** One configuration of a store. */
     public record Row(
             String store, String module, String test, int passed, List<String> skipped, List<String> knownFailures) {
@@ -100,7 +103,8 @@ public final class ConformanceTable {
     }
 
     private static List<String> numbers(String cell) {
-        return RULE.matcher(cell).results().map(MatchResult::group).toList();
+        String rules = cell.replace("hand-over", HAND_OVER);
+        return RULE.matcher(rules).results().map(MatchResult::group).toList();
     }
 
     /** Checks a JSON report against its row and returns the row. Empty if the run judged selected rules only. */
