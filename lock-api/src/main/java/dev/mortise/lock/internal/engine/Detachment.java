@@ -16,7 +16,10 @@ import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** Turns a lease into a ticket. */
+/**
+ * Turns a lease into a ticket. A hold with a deadline is adopted once more, with the remaining time as its lease and
+ * the deadline in its owner id.
+ */
 final class Detachment {
     private static final int ATTEMPTS = 3;
 

@@ -28,6 +28,11 @@ import org.jspecify.annotations.Nullable;
  * The top layer of the store-independent logic. It wires the lower layers together, and implements release,
  * which involves several of them. {@code docs/architecture.md} shows the layers.
  *
+ * <p>The engine survives a hung backend. An acquire fails two call timeouts after its patience, and is undone. A
+ * background release is resent, and a hung renewal costs only its own leases. An abandoned call that has not begun is
+ * never sent, because its undo may be in flight. A synchronous caller stays inside a hung call, since its thread cannot
+ * be reclaimed.
+ *
  * <p>Sources of the design: counting the deadline from before the request is Redlock's validity time; loss by the
  * local deadline follows Chubby's clients (Burrows 2006, section 2.8); one owner per attempt and undoing unknown
  * outcomes follow Jepsen's etcd lock test.

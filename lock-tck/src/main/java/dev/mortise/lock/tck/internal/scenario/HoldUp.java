@@ -9,7 +9,10 @@ import dev.mortise.lock.tck.internal.model.History;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
-/** A period in which the store blocks the requests for one name. Thread-safe. */
+/**
+ * A period in which the store blocks the requests for one name. The kit ends it, so that its end is exact and outlasts
+ * the allowance for lag. Thread-safe.
+ */
 final class HoldUp {
     private final String name;
     private final AutoCloseable held;

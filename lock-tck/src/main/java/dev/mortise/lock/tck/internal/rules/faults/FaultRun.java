@@ -46,6 +46,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * Injects one fault, with claims in every state around it: held throughout, renewed, released, handed over or acquired
  * during it, abandoned, awaited, and granted just as it begins. Clients connect before, during and after the fault.
+ * One injection serves all fault rules. It has three late acquires, because a single one can miss a reused lease.
  *
  * <p>It runs in real time and with threads, because a call may hang. Safety is judged from the recorded history; the
  * timeouts only detect what never happens.
