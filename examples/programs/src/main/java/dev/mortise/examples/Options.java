@@ -11,6 +11,7 @@ import java.nio.file.Path;
 import java.sql.SQLException;
 import java.time.DateTimeException;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 
@@ -31,6 +32,11 @@ final class Options {
         Map<String, String> values = new TreeMap<>(defaults);
         values.put("--store", "");
         values.put("--data", System.getProperty("examples.data", "example-data"));
+        if (List.of(args).contains("--help") || List.of(args).contains("-h")) {
+            System.out.println("The options, with their defaults. examples/README.md describes the programs.");
+            values.forEach((name, value) -> System.out.println("  " + name + " " + value));
+            return;
+        }
         try {
             for (int i = 0; i < args.length; i++) {
                 String[] pair = args[i].split("=", 2);

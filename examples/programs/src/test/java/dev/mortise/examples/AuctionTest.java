@@ -10,6 +10,13 @@ import org.junit.jupiter.api.Test;
 @RealTime
 class AuctionTest extends Programs {
     @Test
+    void helpListsTheOptions() {
+        ServerProcess help = start(Auction.class, sqlite(), "--help");
+        awaitExit(help);
+        assertThat(help.log()).contains("--rounds 5", "--store").doesNotContain("the highest bid");
+    }
+
+    @Test
     void aBidderThatWasPausedPastItsLeaseIsRejected() throws Exception {
         String store = redis();
         ServerProcess paused = start(Auction.class, store, "--rounds", "1", "--work", "8s");
