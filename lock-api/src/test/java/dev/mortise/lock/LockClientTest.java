@@ -465,9 +465,9 @@ class LockClientTest {
         }
     }
 
-    // Examples from the manual
+    // Virtual time
 
-    /** The example of docs/safety.md: user code that loses its lease, tested without sleeping. */
+    /** User code that loses its lease can be tested without sleeping. */
     @Test
     void lossInVirtualTime() throws InterruptedException {
         VirtualTime time = new VirtualTime();

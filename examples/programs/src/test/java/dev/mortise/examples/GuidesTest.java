@@ -68,6 +68,7 @@ class GuidesTest {
         guides.removeIf(file -> !file.toString().endsWith(".md"));
         assertThat(guides).isNotEmpty();
         guides.add(Path.of("../../docs/spring.md"));
+        guides.add(Path.of("../../docs/using.md"));
         for (Path guide : guides) {
             assertThat(JAVA_BLOCK.matcher(Files.readString(guide)).results().map(block -> block.group(1)))
                     .as(guide.toString())
