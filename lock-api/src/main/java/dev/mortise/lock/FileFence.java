@@ -35,7 +35,19 @@ import java.util.stream.Stream;
  * reads, or has lost its draft. No caller waits for another, so a paused one blocks nobody.
  *
  * <p>All callers must use the tokens of one exclusive lock. The file system must rename atomically, and show every change of a
- * folder to all callers at once.
+ * folder to all callers at once. Each call updates the token's modification time, so a job that deletes old files
+ * spares a token in use.
+ *
+ * <p>Several users can share the file:
+ *
+ * <ul>
+ *   <li>The new file keeps the old one's mode. It keeps the group if the caller is a member, and the owner if the caller
+ *       is root. It loses an access control list, so set a default list on the file's folder instead.
+ *   <li>The token's folder must be writable for every caller, readers too. The first call gives it the mode, group and
+ *       owner of the file's folder, within the same limits. Later calls leave these alone.
+ *   <li>In a sticky folder (mode 1777), the token's folder is writable only for its creator and for those who may write
+ *       the file at the first call. Let one of those make that call.
+ * </ul>
  */
 public final class FileFence {
     private static final Pattern ENTRY = Pattern.compile("([1-9][0-9]{0,18})(\\..+\\.draft)?");
