@@ -902,6 +902,7 @@
             <configuration>
               <skip>${mortise.skip-javadoc}</skip>
               <doclint>reference</doclint>
+              <bottom>Apache License 2.0</bottom>
               <detectOfflineLinks>false</detectOfflineLinks>
               <excludePackageNames>*.internal:*.internal.*</excludePackageNames>
               <legacyMode>${mortise.javadoc-on-class-path}</legacyMode>
@@ -912,6 +913,17 @@
                 <goals>
                   <goal>jar</goal>
                 </goals>
+              </execution>
+              <execution>
+                <!-- `javadoc:aggregate` on the command line: one site for all published libraries. -->
+                <id>default-cli</id>
+                <configuration>
+                  <!-- Javadoc would take all sources for the first module-info.java that it finds on the source path. -->
+                  <additionalOptions>-sourcepath .</additionalOptions>
+                  <doctitle>Mortise ${project.version}</doctitle>
+                  <overview>${maven.multiModuleProjectDirectory}/docs/javadoc-overview.html</overview>
+                  <excludePackageNames>*.internal:*.internal.*:*.cli:*.cli.*:*.examples:*.examples.*:*.acceptance</excludePackageNames>
+                </configuration>
               </execution>
             </executions>
           </plugin>
