@@ -15,6 +15,9 @@
       <outputDirectory>completion</outputDirectory>
     </file>
     <file>
+      <source>src/archive/README.md</source>
+    </file>
+    <file>
       <source>../LICENSE</source>
     </file>
   </files>
@@ -22,10 +25,39 @@
     <fileSet>
       <directory>${project.build.directory}/mortise/lib</directory>
       <outputDirectory>lib</outputDirectory>
+      <excludes>
+        <!-- Its GPL and FOSS exception would require the sources of everything in the archive. -->
+        <exclude>mysql-connector-j.jar</exclude>
+      </excludes>
     </fileSet>
     <fileSet>
-      <directory>../docs</directory>
-      <outputDirectory>docs</outputDirectory>
+      <directory>src/archive/licenses</directory>
+      <outputDirectory>licenses</outputDirectory>
+    </fileSet>
+    <fileSet>
+      <directory>${project.build.directory}/licenses</directory>
+      <outputDirectory>licenses</outputDirectory>
+    </fileSet>
+    <fileSet>
+      <!-- The manual and the files that it links to, at their paths in the repository. -->
+      <directory>..</directory>
+      <outputDirectory>.</outputDirectory>
+      <includes>
+        <include>docs/**</include>
+        <include>CHANGELOG.md</include>
+        <include>CONTRIBUTING.md</include>
+        <include>*/README.md</include>
+        <include>examples/**</include>
+        <include>lock-*/src/main/resources/**/*.sql</include>
+        <include>lock-*/src/main/resources/**/*.lua</include>
+        <include>lock-mongodb/src/main/**</include>
+        <include>lock-mongodb/src/test/**/MongoStore.java</include>
+        <include>lock-tck/src/main/**/Step.java</include>
+      </includes>
+      <excludes>
+        <exclude>**/target/**</exclude>
+        <exclude>examples/run</exclude>
+      </excludes>
     </fileSet>
   </fileSets>
 </assembly>

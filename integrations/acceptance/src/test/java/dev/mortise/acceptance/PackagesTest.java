@@ -5,7 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeAll;
@@ -136,14 +138,46 @@ class PackagesTest {
     }
 
     @Test
+    void theJavadocSiteHasOnlyThePublicPackages() throws Exception {
+        maven.run(clone, "compile", "javadoc:aggregate", "-Dmortise.quick", "-Prelease");
+        Path site = clone.resolve("target/quick/reports/apidocs");
+        assertThat(site.resolve("index.html")).content().contains("dev/mortise/lock/LockClient.html");
+        assertThat(Files.readAllLines(site.resolve("element-list")))
+                .contains("dev.mortise.lock", "dev.mortise.lock.jdbc", "dev.mortise.lock.spring")
+                .noneMatch(name -> name.matches(".*(internal|cli|examples|acceptance).*"));
+    }
+
+    private static Path unpack(String into) throws Exception {
+        Path place = Files.createDirectory(folder.resolve(into));
+        Path archive = clone.resolve("lock-cli/target/quick/mortise-" + PrivateMaven.VERSION + ".tar.gz");
+        PrivateMaven.exec(place, "tar", "xzf", archive.toString());
+        return place;
+    }
+
+    @Test
+    void theArchiveHasItsLicencesAndNoDeadLink() throws Exception {
+        Path root = unpack("to read").resolve("mortise-" + PrivateMaven.VERSION);
+        assertThat(root.resolve("licenses/THIRD-PARTY.txt")).content().contains("jedis", "mariadb-java-client");
+        assertThat(root.resolve("licenses")).isDirectoryContaining("glob:**/mariadb-java-client-*-sources.jar");
+        assertThat(root.resolve("lib/mysql-connector-j.jar")).doesNotExist();
+
+        Pattern link = Pattern.compile("]\\(([^):#]+)[)#]");
+        List<Path> targets = new ArrayList<>();
+        try (Stream<Path> files = Files.walk(root)) {
+            for (Path page :
+                    files.filter(file -> file.toString().endsWith(".md")).toList()) {
+                link.matcher(Files.readString(page))
+                        .results()
+                        .forEach(found -> targets.add(page.resolveSibling(found.group(1))));
+            }
+        }
+        assertThat(targets).contains(root.resolve("docs/README.md")).allMatch(Files::exists);
+    }
+
+    @Test
     void theArchiveRunsFromAnyFolder() throws Exception {
         String name = "mortise-" + PrivateMaven.VERSION;
-        Path place = Files.createDirectory(folder.resolve("another place"));
-        PrivateMaven.exec(
-                place,
-                "tar",
-                "xzf",
-                clone.resolve("lock-cli/target/quick/" + name + ".tar.gz").toString());
+        Path place = unpack("another place");
         String link = Files.createSymbolicLink(place.resolve("link"), Path.of(name, "bin/mortise"))
                 .toString();
 
