@@ -82,7 +82,7 @@ public final class JdbcFence {
 
     /**
      * As {@link #transaction(DataSource, Lease, Body)}, for a reader of a {@link dev.mortise.lock.SharedLock}; see {@link
-     * #checkRead}. Any other lease is checked as usual.
+     * #checkRead}. The body must not write. Any other lease is checked as usual.
      */
     public <T extends @Nullable Object, E extends Exception> T readTransaction(
             DataSource dataSource, Lease lease, Body<T, E> body) throws SQLException, E {
