@@ -126,7 +126,7 @@ final class Release {
             LOG.log(
                     Level.WARNING,
                     settings.store() + ": locks are released, but waiters cannot be notified (" + error
-                            + "); they retry when the lease would have expired. Allow the user to publish to "
+                            + "); they poll every few seconds instead. Allow the user to publish to "
                             + settings.prefix() + ":*");
         }
     }
