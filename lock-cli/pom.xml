@@ -253,26 +253,6 @@
       <build>
         <plugins>
           <plugin>
-            <groupId>org.apache.maven.plugins</groupId>
-            <artifactId>maven-dependency-plugin</artifactId>
-            <executions>
-              <execution>
-                <!-- The LGPL requires the sources beside the library. -->
-                <id>lgpl-sources</id>
-                <phase>package</phase>
-                <goals>
-                  <goal>copy-dependencies</goal>
-                </goals>
-                <configuration>
-                  <includeArtifactIds>mariadb-java-client</includeArtifactIds>
-                  <classifier>sources</classifier>
-                  <failOnMissingClassifierArtifact>true</failOnMissingClassifierArtifact>
-                  <outputDirectory>${project.build.directory}/licenses</outputDirectory>
-                </configuration>
-              </execution>
-            </executions>
-          </plugin>
-          <plugin>
             <groupId>org.codehaus.mojo</groupId>
             <artifactId>license-maven-plugin</artifactId>
             <version>2.7.0</version>

@@ -158,7 +158,7 @@ class PackagesTest {
     void theArchiveHasItsLicencesAndNoDeadLink() throws Exception {
         Path root = unpack("to read").resolve("mortise-" + PrivateMaven.VERSION);
         assertThat(root.resolve("licenses/THIRD-PARTY.txt")).content().contains("jedis", "mariadb-java-client");
-        assertThat(root.resolve("licenses")).isDirectoryContaining("glob:**/mariadb-java-client-*-sources.jar");
+        assertThat(root.resolve("licenses/LGPL-2.1.txt")).exists();
         assertThat(root.resolve("lib/mysql-connector-j.jar")).doesNotExist();
 
         Pattern link = Pattern.compile("]\\(([^):#]+)[)#]");
