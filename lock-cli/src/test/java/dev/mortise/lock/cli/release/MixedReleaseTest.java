@@ -1,7 +1,10 @@
 package dev.mortise.lock.cli.release;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
+import com.mongodb.client.MongoCollection;
+import com.mongodb.client.model.Filters;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.ReleasedApi;
 import dev.mortise.lock.TestTier;
@@ -21,12 +24,14 @@ import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.SQLException;
 import java.sql.Statement;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.stream.Stream;
+import org.bson.Document;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -42,7 +47,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 @MethodSource("releases")
 class MixedReleaseTest {
     /** Oldest first. */
-    private static final List<String> RELEASES = List.of("b0ef2bb", "da8d26c", "92c31e61", "76353c7f");
+    private static final List<String> RELEASES = List.of("b0ef2bb", "da8d26c", "92c31e61", "76353c7f", "2d92a6c0");
 
     enum Kind {
         SQLITE,
@@ -77,6 +82,9 @@ class MixedReleaseTest {
     /** The first release issues no tickets on these. */
     private static final Set<Kind> LATER_TICKETS = EnumSet.of(Kind.POSTGRES_ADVISORY, Kind.MARIADB_ADVISORY, Kind.ETCD);
 
+    /** MongoDB's client sends the first 64 concurrent calls alone. */
+    private static final int BATCHED_ON_MONGODB = 160;
+
     @TempDir
     private static Path buildFolder;
 
@@ -84,6 +92,7 @@ class MixedReleaseTest {
     private static boolean sinceSecond;
     private static boolean sinceThird;
     private static boolean sinceFourth;
+    private static boolean sinceFifth;
 
     @Parameter
     private String release;
@@ -105,6 +114,7 @@ class MixedReleaseTest {
         if (sinceFourth) {
             build.compile(FileCommands.class);
         }
+        sinceFifth = RELEASES.indexOf(release) >= 4;
     }
 
     static Stream<String> releases() {
@@ -224,7 +234,13 @@ class MixedReleaseTest {
                 }
                 excludes(old, current);
                 excludes(current, old);
-                contend(old, current);
+                contend(old, current, kind == Kind.MONGODB ? BATCHED_ON_MONGODB : 16);
+                if (kind == Kind.MONGODB) {
+                    followsBatchedReleases(current, old, "current");
+                }
+                if (kind == Kind.MONGODB && sinceFifth) {
+                    followsBatchedReleases(old, current, "old");
+                }
                 if (database) {
                     shareTheFence(old, current);
                 }
@@ -299,21 +315,49 @@ class MixedReleaseTest {
     }
 
     /** Several names at once, so that the clients also combine their calls. */
-    private void contend(ApplicationProcess old, ApplicationProcess current) throws IOException {
-        Path files = Files.createDirectory(folder.resolve("tokens"));
-        List<Path> tokens = new ArrayList<>();
-        for (int i = 0; i < 16; i++) {
-            tokens.add(Files.createFile(files.resolve("name-" + i)));
-        }
+    private void contend(ApplicationProcess old, ApplicationProcess current, int names) throws IOException {
+        List<Path> tokens = tokenFiles("name", names);
+        Path files = tokens.get(0).getParent();
         old.send("append 20 " + files);
         current.send("append 20 " + files);
         assertThat(List.of(old.response(), current.response())).containsOnly("20");
         for (Path file : tokens) {
-            assertThat(Files.readAllLines(file).stream().map(Long::valueOf).toList())
-                    .hasSize(40)
-                    .doesNotHaveDuplicates()
-                    .isSorted();
+            assertThat(tokensIn(file)).hasSize(40).doesNotHaveDuplicates().isSorted();
         }
+    }
+
+    /** A batch of releases leaves the field {@code freed} in its documents. */
+    private void followsBatchedReleases(ApplicationProcess first, ApplicationProcess next, String prefix)
+            throws IOException {
+        List<Path> tokens = tokenFiles(prefix, BATCHED_ON_MONGODB);
+        String append = "append 1 " + tokens.get(0).getParent();
+        MongoCollection<Document> locks =
+                ((MongoServer) servers.get(0)).admin().getDatabase("mortise").getCollection("mortise_locks");
+        await().atMost(Duration.ofMinutes(2)).until(() -> {
+            first.call(append);
+            return locks.countDocuments(Filters.and(Filters.regex("_id", "^" + prefix), Filters.exists("freed"))) > 0;
+        });
+        int runs = tokensIn(tokens.get(0)).size();
+
+        next.call(append);
+        first.call(append);
+
+        for (Path file : tokens) {
+            assertThat(tokensIn(file)).hasSize(runs + 2).doesNotHaveDuplicates().isSorted();
+        }
+    }
+
+    private List<Path> tokenFiles(String prefix, int count) throws IOException {
+        Path files = Files.createDirectory(folder.resolve(prefix + "-tokens"));
+        List<Path> tokens = new ArrayList<>();
+        for (int i = 0; i < count; i++) {
+            tokens.add(Files.createFile(files.resolve(prefix + "-" + i)));
+        }
+        return tokens;
+    }
+
+    private static List<Long> tokensIn(Path file) throws IOException {
+        return Files.readAllLines(file).stream().map(Long::valueOf).toList();
     }
 
     private static void shareTheFence(ApplicationProcess old, ApplicationProcess current) throws IOException {
