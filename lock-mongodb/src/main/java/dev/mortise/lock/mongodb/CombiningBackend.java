@@ -5,6 +5,7 @@ import static dev.mortise.lock.mongodb.Documents.op;
 
 import com.mongodb.MongoBulkWriteException;
 import com.mongodb.MongoException;
+import com.mongodb.MongoServerException;
 import com.mongodb.ReadConcern;
 import com.mongodb.client.MongoDatabase;
 import com.mongodb.client.model.BulkWriteOptions;
@@ -43,11 +44,17 @@ final class CombiningBackend extends MongoBackend {
     /** The second batch is sent while the server flushes the first. */
     private static final int SENDERS = 2;
 
-    /** A batch of acquires takes two round trips, so a few concurrent calls are faster alone. */
-    private static final int MOST_ALONE = 8;
+    /**
+     * A held name fails in its batch, and is sent again after up to two writes. With twice the 32 acquires that can be
+     * in flight ahead of it, it would have waited as long anyway.
+     */
+    private static final int MOST_ALONE = 64;
+
+    /** The error of a server whose {@code enableMajorityReadConcern} is off, which is possible before version 5.0. */
+    private static final int NO_MAJORITY_READS = 148;
 
     private final AtomicInteger inProgress = new AtomicInteger();
-    private final int mostAlone;
+    private volatile int mostAlone;
     private final Requests requests;
     private final BackendContext context;
     private final Combiner<Claim, Attempt> acquires;
@@ -70,7 +77,7 @@ final class CombiningBackend extends MongoBackend {
         this.requests = requests;
         this.context = context;
         acquires = combiner("acquire", this::acquireAll);
-        releases = combiner("release", CombiningBackend::releaseAll);
+        releases = combiner("release", this::releaseAll);
     }
 
     /** {@code batch} gets each name once, and returns the results that it has decided. */
@@ -164,7 +171,7 @@ final class CombiningBackend extends MongoBackend {
     }
 
     /** A bulk write only counts its matches, so each leaves the batch's id in the field {@code freed}. */
-    private static Map<Claim, Release> releaseAll(MongoDatabase database, List<Claim> claims) {
+    private Map<Claim, Release> releaseAll(MongoDatabase database, List<Claim> claims) {
         long batch = Ids.uuid().getLeastSignificantBits();
         Bson unexpired = Filters.expr(op("$gte", "$until", NOW));
         Bson free =
@@ -183,7 +190,7 @@ final class CombiningBackend extends MongoBackend {
             if (freed == null || freed.contains(claim.name())) {
                 results.put(claim, Release.ENDED_A_LIVE_CLAIM);
             } else if (freed.size() < matched) {
-                results.put(claim, Release.UNKNOWN); // The next holder's release has replaced an id.
+                results.put(claim, Release.UNKNOWN); // The next holder's release has replaced an id, or none was read.
             }
         }
         return results;
@@ -208,15 +215,23 @@ final class CombiningBackend extends MongoBackend {
         }
     }
 
-    private static Map<String, Document> read(MongoDatabase database, List<Claim> claims, Bson condition) {
+    /** Finds nothing without majority reads. The acquires are then repeated alone, and keep their tokens. */
+    private Map<String, Document> read(MongoDatabase database, List<Claim> claims, Bson condition) {
         Map<String, Document> locks = new HashMap<>();
-        Documents.in(database)
-                .withReadConcern(ReadConcern.MAJORITY)
-                .find(Filters.and(
-                        Filters.in("_id", claims.stream().map(Claim::name).toList()), condition))
-                .hint(Documents.BY_NAME)
-                .batchSize(claims.size() + 1)
-                .forEach(lock -> locks.put(lock.getString("_id"), lock));
+        try {
+            Documents.in(database)
+                    .withReadConcern(ReadConcern.MAJORITY)
+                    .find(Filters.and(
+                            Filters.in("_id", claims.stream().map(Claim::name).toList()), condition))
+                    .hint(Documents.BY_NAME)
+                    .batchSize(claims.size() + 1)
+                    .forEach(lock -> locks.put(lock.getString("_id"), lock));
+        } catch (MongoServerException e) {
+            if (e.getCode() != NO_MAJORITY_READS) {
+                throw e;
+            }
+            mostAlone = Integer.MAX_VALUE;
+        }
         return locks;
     }
 

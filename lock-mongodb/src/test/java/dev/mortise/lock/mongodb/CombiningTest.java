@@ -8,6 +8,7 @@ import static org.awaitility.Awaitility.await;
 import com.mongodb.client.MongoCollection;
 import com.mongodb.client.model.Updates;
 import dev.mortise.lock.Holds;
+import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Claim;
@@ -20,6 +21,7 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.Future;
@@ -182,6 +184,78 @@ class CombiningTest {
             network.requests(TcpProxy.Mode.PASS);
             calls.forEach(CombiningTest::assertUnknown);
         }
+    }
+
+    /** Servers before 5.0 give this error if {@code enableMajorityReadConcern} is off. */
+    private static AutoCloseable withoutMajorityReads() {
+        return failing("find", "namespace: 'mortise.mortise_locks', errorCode: 148");
+    }
+
+    @Test
+    @SuppressWarnings("try")
+    void acquiresOfABatchThatCannotBeReadAreResentAndLaterCallsGoAlone() throws Exception {
+        List<Claim> claims = List.of(claim(), claim(), Holds.claim(held().name(), LONG));
+        try (AutoCloseable server = withoutMajorityReads()) {
+            List<Optional<Grant>> grants = results(queue(this::acquire, claims));
+
+            assertThat(grants).map(Optional::isPresent).containsExactly(true, true, false);
+            for (Grant grant : grants.stream().flatMap(Optional::stream).toList()) {
+                assertThat(backend.holder(grant.name()).orElseThrow().token()).isEqualTo(grant.token());
+            }
+        }
+        List<Claim> later = Stream.generate(CombiningTest::claim).limit(50).toList();
+        assertThat(atOnce(later, claim -> acquire(claim).isPresent() && backend.release(claim)))
+                .containsOnly(true);
+        assertThat(later)
+                .allSatisfy(claim -> assertThat(documents.find(eq(claim.name())).first())
+                        .containsKey("at")
+                        .doesNotContainKey("freed"));
+    }
+
+    @Test
+    @SuppressWarnings("try")
+    void releasesOfABatchThatCannotBeReadReportNoLoss() throws Exception {
+        Claim live = held();
+        try (AutoCloseable server = withoutMajorityReads()) {
+            List<Future<Boolean>> calls = queue(backend::release, List.of(live, claim()));
+            network.requests(TcpProxy.Mode.PASS);
+
+            assertUnknown(calls.get(0));
+            assertThat(backend.holder(live.name())).isEmpty();
+        }
+    }
+
+    /** A second write would double a refusal's time, which a slow server turns into a timeout. */
+    @Test
+    @SuppressWarnings("try")
+    void concurrentRefusalsTakeOneWriteEach() throws Exception {
+        List<Claim> held =
+                atOnce(Stream.generate(CombiningTest::claim).limit(64).toList(), claim -> held());
+        try (LockClient client = LockClient.connect(SERVER.uri(), Map.of("lease", "2m", "call-timeout", "30s"));
+                AutoCloseable slow = failing("update', 'findAndModify", "blockConnection: true, blockTimeMS: 1000")) {
+            long before = writes();
+
+            assertThat(atOnce(held, claim -> client.lock(claim.name()).tryAcquire()))
+                    .containsOnly(Optional.empty());
+
+            assertThat(writes() - before).isEqualTo(held.size());
+        }
+    }
+
+    private static long writes() {
+        Document commands = SERVER.command(new Document("serverStatus", 1))
+                .getEmbedded(List.of("metrics", "commands"), Document.class);
+        return Stream.of("update", "findAndModify")
+                .mapToLong(command -> commands.getEmbedded(List.of(command, "total"), Long.class))
+                .sum();
+    }
+
+    private <T> List<T> atOnce(List<Claim> claims, Call<T> call) throws Exception {
+        List<FutureTask<T>> tasks = claims.stream()
+                .map(claim -> new FutureTask<>(() -> call.of(claim)))
+                .toList();
+        tasks.forEach(task -> new Thread(task).start());
+        return results(List.<Future<T>>copyOf(tasks));
     }
 
     private static void assertUnknown(Future<?> call) {
