@@ -4,8 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.DistributedLock;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
+import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
@@ -14,6 +16,7 @@ import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -140,6 +143,36 @@ class UnusableServerTest {
         assertThat(overDroppedConnections(() -> holds.renew(client, hold))).isTrue();
         assertThat(overDroppedConnections(() -> client.holder("x"))).isPresent();
         assertThat(overDroppedConnections(() -> holds.release(client, hold))).isTrue();
+    }
+
+    /** The third server has the first request's token, so the resent acquire can fail. It must then say to retry. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void acquireOverTwoDroppedConnectionsSucceedsWithPatienceOrARetry(boolean patient) throws Exception {
+        three.initialise();
+        try (LockClient client = LockClient.connect(three.text(), three.options());
+                LockClient rival = LockClient.connect(three.direct(), three.options())) {
+            for (int round = 0; round < 4; round++) {
+                // Only a connection that is open can be dropped.
+                await().ignoreExceptionsInstanceOf(LockStoreException.class)
+                        .until(() -> client.lock("probe").call(lease -> three.isEverywhere("probe")));
+                three.proxies.subList(0, 2).forEach(proxy -> proxy.dropSilently(begun));
+                DistributedLock lock = client.lock("x" + round);
+
+                try (Lease lease = patient
+                        ? lock.tryAcquire(Duration.ofMinutes(1)).orElseThrow()
+                        : await().atMost(Duration.ofMinutes(1))
+                                .ignoreExceptionsMatching(e -> e instanceof LockStoreException failure
+                                        && failure.isTransient()
+                                        && failure.getMessage().contains("retry, or give the call a patience"))
+                                .until(lock::tryAcquire, Optional::isPresent)
+                                .orElseThrow()) {
+                    assertThat(rival.lock(lease.name()).tryAcquire()).isEmpty();
+                }
+                assertThat(rival.lock("x" + round).tryAcquire(Duration.ofMinutes(1)))
+                        .isPresent();
+            }
+        }
     }
 
     @Test

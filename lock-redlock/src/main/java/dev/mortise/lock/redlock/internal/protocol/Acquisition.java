@@ -265,7 +265,7 @@ public final class Acquisition {
                     ? null
                     : fail(
                             "only a minority of the servers still has the claim of " + owner,
-                            "acquire with a new owner");
+                            "retry, or give the call a patience");
         }
         if (tally.ok() >= majority) {
             return grant(token);
