@@ -135,6 +135,9 @@ public interface LockBackend extends AutoCloseable {
      * <p>The call is idempotent per heir: one whose claim is still live gets the same token again, and its lease
      * restarts. After an unknown outcome, the client retries with the same heir.
      *
+     * <p>A call that has ended {@code held} must not return empty. It returns the grant, even if that has expired
+     * during the call, or it throws.
+     *
      * <p>The client calls this only if the backend declares {@link Guarantees#outlivesClient()}.
      *
      * @return the heir's grant, or empty if {@code held} has ended or another heir has replaced it

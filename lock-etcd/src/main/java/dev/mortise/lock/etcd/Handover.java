@@ -149,12 +149,26 @@ final class Handover {
                 if (heir.token() == 0) {
                     claims.forget(heir);
                 }
-                return Optional.empty();
+                return notAdopted(heir);
             }
             heir.seen(key.get(0).created(), sent);
         }
         dropReplaced(held);
-        return confirm(heir, retry, limit);
+        Optional<Grant> confirmed = confirm(heir, retry, limit);
+        if (confirmed.isPresent()) {
+            return confirmed;
+        }
+        // The heir's key has ended since. Its grant still tells the caller that the held claim was replaced.
+        return result.succeeded() ? Optional.of(heir.grant(settings.now())) : notAdopted(heir);
+    }
+
+    /** An empty result says that the call left the held claim alone, which an unanswered request may not have done. */
+    private static Optional<Grant> notAdopted(ClaimState heir) throws StoreFailure {
+        if (heir.isInDoubt()) {
+            throw StoreFailure.temporary(
+                    "an earlier request got no response and may have ended the held claim", "retry", Effect.POSSIBLE);
+        }
+        return Optional.empty();
     }
 
     /**

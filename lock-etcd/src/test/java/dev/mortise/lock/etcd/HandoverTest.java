@@ -5,12 +5,15 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
+import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.etcd.Clients.Via;
+import dev.mortise.lock.etcd.internal.transport.Connections;
 import dev.mortise.lock.etcd.internal.transport.Ops;
 import dev.mortise.lock.etcd.internal.transport.Transport;
 import dev.mortise.lock.internal.Owners;
+import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Holder;
@@ -24,10 +27,12 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.LongSupplier;
+import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -349,6 +354,79 @@ class HandoverTest extends InterceptedFixture {
         Grant heir = backend.adopt(held, Holds.claim("a", LONG)).orElseThrow();
 
         assertThat(backend.renew(List.of(heir)).live()).hasSize(1);
+    }
+
+    /** The takeover succeeds, and the heir's lease ends before this response to it arrives. */
+    private void respondLate(UnaryOperator<CompletableFuture<Transport.Result>> response) {
+        client.onNextWrite(request -> {
+            CompletableFuture<Transport.Result> takeover = client.real.txn(request);
+            assertThat(takeover.join().succeeded()).isTrue();
+            server.revokeLeases();
+            clock.addAndGet(2 * LONG.toNanos());
+            return response.apply(takeover);
+        });
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aLateTakeoverReturnsItsExpiredGrant(boolean retry) throws Exception {
+        Grant held = heldElsewhere(LONG);
+        Claim heir = Holds.claim("a", LONG);
+        if (retry) {
+            client.onNextWrite(request -> Intercepted.failure(Status.DATA_LOSS));
+            assertThatThrownBy(() -> backend.adopt(held, heir)).isInstanceOf(LockStoreException.class);
+        }
+        long before = clock.get();
+        respondLate(takeover -> takeover);
+
+        Grant expired = backend.adopt(held, heir).orElseThrow();
+
+        assertThat(expired.token()).isGreaterThan(held.token());
+        assertThat(expired.since()).isEqualTo(before);
+        assertThat(backend.renew(List.of(expired)).live()).isEmpty();
+    }
+
+    @Test
+    void aResentTakeoverWhoseHeirHasExpiredHasAnUnknownOutcome() throws Exception {
+        Grant held = heldElsewhere(LONG);
+        Claim heir = Holds.claim("a", LONG);
+        respondLate(takeover -> Intercepted.failure(Status.UNAVAILABLE));
+
+        assertThatThrownBy(() -> backend.adopt(held, heir)).isInstanceOfSatisfying(LockStoreException.class, e -> {
+            assertThat(e.isTransient()).isTrue();
+            assertThat(e.mayHaveTakenEffect()).isTrue();
+        });
+        assertThat(backend.adopt(held, heir)).isEmpty();
+    }
+
+    /** The holder renews after the heir's lease has started, so it relies on the lock for longer than that lease. */
+    @Test
+    @RealTime
+    void aBreakWhoseResponseOutlastsTheLeaseAdmitsNobodyBeforeTheHoldersDeadline() throws Exception {
+        LockBackend holder = clients.backend(Via.URI, server.port());
+        LockBackend rival = clients.backend(Via.URI, server.port());
+        Intercepted slow = new Intercepted(
+                List.of(new Connections.Address("127.0.0.1", server.port())),
+                BackendContext.of(System::nanoTime, Duration.ofMinutes(2)));
+        try (LockClient breaker = LockClient.builder(slow.backend).build()) {
+            Grant held = tryAcquire(holder, "a", Duration.ofSeconds(6)).orElseThrow();
+            AtomicReference<Grant> renewed = new AtomicReference<>();
+            slow.onNextWrite(request -> {
+                await().during(SHORT)
+                        .untilAsserted(() -> renewed.set(
+                                List.copyOf(holder.renew(List.of(held)).live()).get(0)));
+                Transport.Result takeover = slow.real.txn(request).join();
+                await().atMost(Duration.ofSeconds(30)).until(() -> server.count("mortise//a/") == 0);
+                return CompletableFuture.completedFuture(takeover);
+            });
+
+            assertThat(breaker.revoke("a", held.owner())).isPresent();
+
+            assertThat(rival.acquire(Holds.claim("a", LONG), Duration.ofSeconds(60))
+                            .grant())
+                    .isPresent();
+            assertThat(System.nanoTime() - Holds.deadline(renewed.get())).isPositive();
+        }
     }
 
     @Test
