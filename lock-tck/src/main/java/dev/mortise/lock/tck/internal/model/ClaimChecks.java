@@ -365,7 +365,9 @@ final class ClaimChecks {
             context.claims.put(e.attempt(), heir);
             context.byName.computeIfAbsent(e.name(), n -> new ArrayList<>()).add(heir);
         }
-        switch (e.outcome()) {
+        // The heir may have taken over and expired during the call, which some backends report as empty.
+        boolean outlasted = !over && !endedMeanwhile && e.returned() - e.invoked() > e.lease();
+        switch (e.outcome() == Outcome.REFUSED && outlasted ? Outcome.UNKNOWN : e.outcome()) {
             case DONE -> {
                 if (former.end == End.ADOPTED && over) {
                     context.tried(Rule.R7_3);

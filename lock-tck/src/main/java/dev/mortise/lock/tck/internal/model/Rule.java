@@ -311,7 +311,8 @@ public enum Rule {
             "Is a script, statement or table set up only at connect? Does each operation restore what it needs?"),
     R7_1(
             "adopt MUST transfer a live claim's lock to the heir, with a larger token.",
-            "The token distinguishes the heir's writes from the former owner's late writes.",
+            "The token distinguishes the heir's writes from the former owner's late writes."
+                    + " An empty result is excused only if the call outlasted the heir's lease.",
             Scope.OUTLIVES_CLIENT,
             "Is the token incremented in the same step?"),
     R7_2(

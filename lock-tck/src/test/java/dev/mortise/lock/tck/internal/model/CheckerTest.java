@@ -275,6 +275,19 @@ class CheckerTest {
                 .containsExactly(Rule.R3_3);
     }
 
+    /** An heir can take over and expire during a call that outlasts its lease, but not during a shorter one. */
+    @Test
+    void emptyAdoptOfALiveClaimIsExcusedOnlyIfItOutlastedTheHeirsLease() {
+        Event held = grant(0, 0, 0, 5, 1).granted(1, 0, 10 * LEASE);
+        Event next = grant(2, 2, 2_000, 2_005, 3);
+        Event late = event(1, 1, Op.ADOPT, Outcome.REFUSED, 100, 1_110).after(0);
+        Event inTime = event(1, 1, Op.ADOPT, Outcome.REFUSED, 100, 1_090).after(0);
+
+        assertThat(broken(held, late, next)).isEmpty();
+        assertThat(broken(held, inTime, next)).containsExactly(Rule.R7_1, Rule.R1_1, Rule.R7_3);
+        assertThat(broken(held, grant(2, 2, 50, 55, 2), late)).contains(Rule.R1_1);
+    }
+
     /** A call that waited in the store may be evaluated at either end of the wait, but must keep what it grants. */
     @Test
     void blockedCallMustKeepItsGrant() {
