@@ -41,8 +41,9 @@ import java.util.stream.Stream;
  * <p>Several users can share the file:
  *
  * <ul>
- *   <li>The new file keeps the old one's mode. It keeps the group if the caller is a member, and the owner if the caller
- *       is root. It loses an access control list, so set a default list on the file's folder instead.
+ *   <li>The new file keeps the old one's mode. It keeps the group if the caller is a member, or if the file's folder has
+ *       that group and the setgid bit. It keeps the owner if the caller is root. It loses an access control list, so set a
+ *       default list on the file's folder instead.
  *   <li>The token's folder must be writable for every caller, readers too. The first call gives it the mode, group and
  *       owner of the file's folder, within the same limits. Later calls leave these alone.
  *   <li>In a sticky folder (mode 1777), the token's folder is writable only for its creator and for those who may write
@@ -107,8 +108,14 @@ public final class FileFence {
         Path file = target();
         Path fence = fenceOf(file, token);
         Path draft = fence.resolve(token + "." + Ids.uuid() + ".draft");
+        // A caller outside the folder's group can give the draft that group only by creating it there.
+        Path created =
+                FileRights.lacksSetGroup(folderOf(file), fence) ? file.resolveSibling(".fence-" + Ids.uuid()) : draft;
         try {
-            try (FileChannel out = FileChannel.open(draft, StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE)) {
+            try (FileChannel out = FileChannel.open(created, StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE)) {
+                if (!created.equals(draft)) {
+                    Files.move(created, draft, StandardCopyOption.ATOMIC_MOVE);
+                }
                 enter(fence, token);
                 FileRights.copy(file, draft);
                 for (int done = 0; done < content.length; ) {
@@ -122,6 +129,7 @@ public final class FileFence {
             raise(fence, token);
             throw e;
         } finally {
+            Files.deleteIfExists(created);
             Files.deleteIfExists(draft);
         }
         sync(folderOf(file));

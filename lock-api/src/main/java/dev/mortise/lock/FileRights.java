@@ -22,6 +22,11 @@ final class FileRights {
         return file.getFileSystem().supportedFileAttributeViews().contains("unix");
     }
 
+    /** Whether only the folder passes its group on. A chmod by a user outside that group clears the fence's setgid bit. */
+    static boolean lacksSetGroup(Path folder, Path fence) throws IOException {
+        return isUnix(folder) && (get(folder, "mode") & SET_GROUP) != 0 && (get(fence, "mode") & SET_GROUP) == 0;
+    }
+
     static void copy(Path file, Path draft) throws IOException {
         if (isUnix(file) && Files.exists(file)) {
             trySet(draft, "gid", get(file, "gid"));

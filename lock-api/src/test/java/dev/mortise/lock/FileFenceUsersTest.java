@@ -13,7 +13,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Whoever could use a file before a fenced call can use it afterwards, and nobody else. Each user has the umask 077. */
+/** Whoever could use a file before a fenced call can use it afterwards, and nobody else. The default umask is 077. */
 @RealTime
 class FileFenceUsersTest {
     /** The users 61001 and 61002 are in the group 61000, and 61003 is not. */
@@ -24,6 +24,8 @@ class FileFenceUsersTest {
 
     @TempDir
     Path folder;
+
+    private String umask = "077";
 
     /** Prints the file, and replaces it if there is a second argument. */
     static final class Caller {
@@ -93,6 +95,40 @@ class FileFenceUsersTest {
         assertThat(as(ANN, "stat -c %a data/file.fence")).isEqualTo("755");
     }
 
+    /** The stranger is an application, and Ann a web server, which reads through the group. */
+    @ParameterizedTest
+    @CsvSource({
+        // the folder's mode, the umask, whether the group may write to the fence
+        "2750, 022, false",
+        "2750, 027, false",
+        "2750, 077, false",
+        "2750, 002, false",
+        "2770, 022, true",
+        "2770, 077, true",
+        "2775, 027, true",
+        "3770, 022, false"
+    })
+    void aCallerOutsideTheGroupKeepsTheGroupThatTheFolderPassesOn(String mode, String umask, boolean groupWrites)
+            throws Exception {
+        this.umask = umask;
+        create("61003:61000", mode, "61003:61000", "640");
+        assertThat(fenced(STRANGER, "2 b")).isEqualTo("a");
+        assertThat(as(ANN, "cat data/file")).isEqualTo("b");
+        assertThat(fenced(STRANGER, "1 c")).contains("StaleTokenException");
+        assertThat(fenced(ANN, "3")).matches(groupWrites ? "b" : "(?s).*AccessDeniedException.*");
+        assertThat(as(ANN, "ls -A data")).isEqualTo("file\nfile.fence");
+    }
+
+    @Test
+    void aFileThatHasLostItsGroupKeepsItAfterChgrp() throws Exception {
+        create("61003:61000", "2750", "61003:61003", "640");
+        assertThat(fenced(STRANGER, "2 b")).isEqualTo("a");
+        assertThat(as(ANN, "cat data/file")).contains("Permission denied");
+        root("chmod g-s data/file.fence && chgrp 61000 data/file");
+        assertThat(fenced(STRANGER, "3 c")).isEqualTo("b");
+        assertThat(as(ANN, "cat data/file")).isEqualTo("c");
+    }
+
     @Test
     void aStickyFolderOpensTheFenceOnlyToTheFilesWriters() throws Exception {
         create("0:0", "1777", "61001:61000", "664");
@@ -124,7 +160,7 @@ class FileFenceUsersTest {
                 user == ANN || user == BOB ? "--groups=61000" : "--clear-groups",
                 "sh",
                 "-c",
-                "umask 077; " + script);
+                "umask " + umask + "; " + script);
         builder.environment().clear();
         builder.environment().put("JAVA", System.getProperty("java.home") + "/bin/java");
         builder.environment().put("TARGET", Path.of("target").toAbsolutePath().toString());
