@@ -244,6 +244,11 @@
         <artifactId>c3p0</artifactId>
         <version>0.11.2</version>
       </dependency>
+      <dependency>
+        <groupId>com.alibaba</groupId>
+        <artifactId>druid</artifactId>
+        <version>1.2.27</version>
+      </dependency>
       <!-- Redisson and jetcd depend on different Netty versions, which Maven would mix. -->
       <dependency>
         <groupId>io.netty</groupId>

@@ -120,6 +120,11 @@
           <scope>test</scope>
         </dependency>
         <dependency>
+          <groupId>com.alibaba</groupId>
+          <artifactId>druid</artifactId>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
           <groupId>io.agroal</groupId>
           <artifactId>agroal-pool</artifactId>
           <version>${agroal.version}</version>

@@ -47,7 +47,8 @@ final class Transactions {
         connection.close();
         if (!lent.isClosed()) {
             throw new IllegalStateException("the DataSource gave a connection in the caller's transaction, which"
-                    + " JdbcFence would end; call JdbcFence.check in that transaction, or make this call outside it");
+                    + " JdbcFence would end; call JdbcFence.check in that transaction, or make this call outside it;"
+                    + " if only the pool's test query has run in it, pass the pool itself instead of a proxy");
         }
         return dataSource.getConnection();
     }

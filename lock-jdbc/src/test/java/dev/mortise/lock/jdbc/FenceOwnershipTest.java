@@ -4,10 +4,17 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.alibaba.druid.pool.DruidDataSource;
+import com.mchange.v2.c3p0.ComboPooledDataSource;
 import com.zaxxer.hikari.HikariDataSource;
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LockStoreException;
+import io.agroal.api.AgroalDataSource;
+import io.agroal.api.configuration.supplier.AgroalDataSourceConfigurationSupplier;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Proxy;
 import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.DriverManager;
@@ -15,6 +22,7 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -32,6 +40,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
+import org.springframework.jdbc.datasource.DelegatingDataSource;
 import org.springframework.jdbc.datasource.LazyConnectionDataSourceProxy;
 import org.springframework.jdbc.datasource.SingleConnectionDataSource;
 import org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy;
@@ -97,6 +106,157 @@ class FenceOwnershipTest {
     @MethodSource("databases")
     void theCallersTransactionIsRefusedAndStaysWhole(TestStore.Kind kind, String options) throws Exception {
         start(kind, options);
+        assertRefusesTheCallersTransaction(pool);
+    }
+
+    /** Druid does not pass on a setter that changes nothing. */
+    @ParameterizedTest
+    @MethodSource("databases")
+    void theCallersTransactionStaysWholeOverDruid(TestStore.Kind kind, String options) throws Exception {
+        start(kind, options);
+        assertRefusesTheCallersTransaction(otherPool("druid"));
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "druid with a filter",
+                "tomcat",
+                "dbcp",
+                "c3p0",
+                "agroal",
+                "unwrap throws",
+                "unwrap self",
+                "unwrap null"
+            })
+    void theCallersTransactionStaysWholeOverOtherPoolsAndWrappers(String type) throws Exception {
+        start(TestStore.Kind.POSTGRESQL, "");
+        DataSource other = otherPool(type);
+        assertRefusesTheCallersTransaction(other);
+        credit(other);
+        credit(new TransactionAwareDataSourceProxy(other));
+        assertThat(balances()).containsExactly(90L, 30L);
+    }
+
+    @Test
+    void aLockDoesNotCommitTheWorkOnASharedConnectionOfDruid() throws Exception {
+        start(TestStore.Kind.POSTGRESQL, "");
+        try (Connection only = otherPool("druid").getConnection();
+                LockClient client = LockClient.builder(JdbcLocks.table(
+                                new SingleConnectionDataSource(only, true),
+                                Map.of("schema", ((PostgresStore) store).schema)))
+                        .build()) {
+            only.setAutoCommit(false);
+            run(only, DEBIT);
+            assertThatThrownBy(() -> client.lock("n").tryAcquire())
+                    .isInstanceOf(LockStoreException.class)
+                    .hasMessageContaining("transaction open");
+            only.rollback();
+        }
+        assertThat(balances()).containsExactly(100L, 0L);
+    }
+
+    @Test
+    void aTransactionThatDruidBeganWorks() throws Exception {
+        start(TestStore.Kind.POSTGRESQL, "");
+        DruidDataSource druid = (DruidDataSource) otherPool("druid");
+        druid.setDefaultAutoCommit(false);
+        druid.setValidationQuery("SELECT 1");
+        druid.setTestOnBorrow(true);
+        druid.setMaxActive(1);
+        credit(druid);
+        credit(new TransactionAwareDataSourceProxy(druid));
+        try (LockClient client = LockClient.builder(
+                        JdbcLocks.table(druid, Map.of("schema", ((PostgresStore) store).schema)))
+                .build()) {
+            assertThat(client.lock("n").tryAcquire()).isPresent();
+        }
+        assertThat(balances()).containsExactly(100L, 20L);
+    }
+
+    @Test
+    void theRefusalOfAPoolsTestQueryGivesAdviceThatWorks() throws Exception {
+        start(TestStore.Kind.POSTGRESQL, "");
+        BasicDataSource dbcp = (BasicDataSource) otherPool("dbcp");
+        dbcp.setDefaultAutoCommit(false);
+        dbcp.setValidationQuery("SELECT 1");
+        var manager = new DataSourceTransactionManager(dbcp);
+        TransactionStatus caller = manager.getTransaction(new DefaultTransactionDefinition());
+        try {
+            assertThatIllegalStateException()
+                    .isThrownBy(() -> credit(new TransactionAwareDataSourceProxy(dbcp)))
+                    .withMessageContaining("pass the pool itself");
+            credit(dbcp);
+        } finally {
+            manager.rollback(caller);
+        }
+        assertThat(balances()).containsExactly(100L, 10L);
+    }
+
+    /** Each pool has its default settings. */
+    private DataSource otherPool(String type) throws SQLException {
+        String url = pool.getJdbcUrl();
+        switch (type) {
+            case "druid", "druid with a filter" -> {
+                DruidDataSource druid = resources.add(new DruidDataSource());
+                druid.setUrl(url);
+                druid.setFilters(type.equals("druid") ? "" : "stat");
+                return druid;
+            }
+            case "tomcat" -> {
+                var tomcat = new org.apache.tomcat.jdbc.pool.DataSource();
+                resources.add(tomcat::close);
+                tomcat.setUrl(url);
+                tomcat.setDriverClassName("org.postgresql.Driver");
+                return tomcat;
+            }
+            case "dbcp" -> {
+                BasicDataSource dbcp = resources.add(new BasicDataSource());
+                dbcp.setUrl(url);
+                return dbcp;
+            }
+            case "c3p0" -> {
+                ComboPooledDataSource c3p0 = new ComboPooledDataSource();
+                resources.add(c3p0::close);
+                c3p0.setJdbcUrl(url);
+                return c3p0;
+            }
+            case "agroal" -> {
+                return resources.add(AgroalDataSource.from(new AgroalDataSourceConfigurationSupplier()
+                        .connectionPoolConfiguration(settings ->
+                                settings.maxSize(2).connectionFactoryConfiguration(factory -> factory.jdbcUrl(url)))));
+            }
+            default -> {
+                return new DelegatingDataSource(pool) {
+                    @Override
+                    public Connection getConnection() throws SQLException {
+                        return opaque(super.getConnection(), type);
+                    }
+                };
+            }
+        }
+    }
+
+    private static Connection opaque(Connection target, String type) {
+        return (Connection) Proxy.newProxyInstance(
+                FenceOwnershipTest.class.getClassLoader(),
+                new Class<?>[] {Connection.class},
+                (self, method, arguments) -> {
+                    if (method.getName().equals("unwrap")) {
+                        if (type.equals("unwrap throws")) {
+                            throw new SQLException("not a wrapper");
+                        }
+                        return type.equals("unwrap self") ? self : null;
+                    }
+                    try {
+                        return method.invoke(target, arguments);
+                    } catch (InvocationTargetException e) {
+                        throw e.getCause();
+                    }
+                });
+    }
+
+    private void assertRefusesTheCallersTransaction(DataSource pool) throws SQLException {
         fence.createTable(pool);
         var manager = new DataSourceTransactionManager(pool);
         DataSource aware = new TransactionAwareDataSourceProxy(pool);

@@ -151,6 +151,11 @@ public final class PostgresSession extends ServerSession {
         try {
             // This call changes nothing, but fails inside a transaction.
             connection.setReadOnly(connection.isReadOnly());
+            // Druid does not pass on a call that changes nothing.
+            Connection physical = Drivers.physical(connection);
+            if (physical != null) {
+                physical.setReadOnly(physical.isReadOnly());
+            }
             return false;
         } catch (SQLException e) {
             if (!SqlErrors.state(e).equals("25001")) {
