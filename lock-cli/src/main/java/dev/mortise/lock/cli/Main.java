@@ -50,7 +50,10 @@ final class Main {
         } catch (IllegalArgumentException e) {
             return failed(Failure.USAGE, e, e.getMessage());
         } catch (LockStoreException e) {
-            return failed(Failure.UNAVAILABLE, e, e.getMessage());
+            // The library's advice for a missing driver is meant for applications.
+            String message = String.valueOf(e.getMessage())
+                    .replaceFirst("; add (\\S+) to the class path$", "; list the jar of $1 in MORTISE_CLASSPATH");
+            return failed(Failure.UNAVAILABLE, e, message);
         } catch (RuntimeException | LinkageError | OutOfMemoryError e) {
             if (e instanceof LinkageError && Inputs.isWorkingDirectoryGarbled()) {
                 // Some classes of the JDK cannot be initialized there.

@@ -19,6 +19,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -225,6 +226,30 @@ class BadInputTest {
         relative.environment().put("XDG_STATE_HOME", "state");
         relative.environment().put("HOME", plain.toString());
         assertRefused(69, "plain/.local/state/mortise", relative);
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        // the missing jar, the arguments
+        "mysql-connector-j, run x --store jdbc:mysql://127.0.0.1:1/app -- true",
+        "mysql-connector-j, run x -q --once-per 1h --store jdbc:mysql://127.0.0.1:1/app -- true",
+        "mysql-connector-j, status x --store jdbc:mysql://127.0.0.1:1/app",
+        "mysql-connector-j, list --store jdbc:mysql://127.0.0.1:1/app",
+        "mysql-connector-j, mark x --store jdbc:mysql://127.0.0.1:1/app",
+        "mysql-connector-j, prune --store jdbc:mysql://127.0.0.1:1/app",
+        "mysql-connector-j, tck -q jdbc:mysql://127.0.0.1:1/app",
+        "mysql-connector-j, tck -q jdbc:sqlite:a.db --fence jdbc:mysql://127.0.0.1:1/app",
+        "mariadb-java-client, status x --store jdbc:mariadb://127.0.0.1:1/app",
+        "postgresql, status x --store jdbc:postgresql://127.0.0.1:1/app",
+        "h2, run x --store jdbc:h2:tcp://127.0.0.1:1/app -- true",
+        "sqlite-jdbc, run x -- true"
+    })
+    void missingDriver(String jar, String arguments) throws Exception {
+        ProcessBuilder builder = Mortise.builder(processes, folder, arguments.split(" ", -1));
+        List<String> words = builder.directory(folder.toFile()).command();
+        int classPath = words.indexOf("-cp") + 1;
+        words.set(classPath, words.get(classPath).replaceAll("[^:]*/" + jar + "-[^:/]*\\.jar", "missing.jar"));
+        assertRefused(69, "in MORTISE_CLASSPATH", builder);
     }
 
     @Test

@@ -96,9 +96,12 @@ final class FenceSpace implements AutoCloseable {
         try {
             made.create();
         } catch (SQLException e) {
+            String advice = String.valueOf(e.getMessage()).startsWith("No suitable driver")
+                    ? "check the URL, and list its driver's jar in MORTISE_CLASSPATH"
+                    : made.needs();
             throw new Failure(
                     Failure.UNAVAILABLE,
-                    "cannot create the --fence tables in " + url + ": " + e.getMessage() + "; " + made.needs(),
+                    "cannot create the --fence tables in " + url + ": " + e.getMessage() + "; " + advice,
                     e);
         }
         return made;
