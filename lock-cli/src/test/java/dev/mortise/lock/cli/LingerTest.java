@@ -9,6 +9,7 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Processes that outlast their command, and runs that a signal may have cut short. */
 @RealTime
@@ -46,7 +47,8 @@ class LingerTest extends CommandTest {
     @CsvSource({
         // the options, the command's exit code, that of mortise, the limit to raise, whether the job is marked
         JOB + ", 0, 124, --linger, false",
-        JOB + "--linger 0, 0, 0, --linger, true",
+        "run job --slot 2026-03-01 --until-done --wait 1 --linger 0, 0, 0, --linger, true",
+        JOB + "--linger 1h --max-hold 2, 0, 124, --max-hold, false",
         JOB + "--max-hold 2, 0, 124, --max-hold, false",
         JOB + "--max-hold 2, 3, 3, --max-hold, false",
         "run job --slot 2026-03-01 --max-hold 2, 0, 0, --max-hold, true",
@@ -62,6 +64,16 @@ class LingerTest extends CommandTest {
         }
         processes.awaitNone(Mortise.LONG);
         assertThat(isMarked()).isEqualTo(marked);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"--linger 0", "--linger=0s", "--linger 100ms"})
+    void aQuietRunEndsChildrenSilentlyAtTheUsersOwnLimit(String option) throws Exception {
+        Mortise run = start(JOB + option, "sleep 600 &");
+        assertThat(run.exit()).isZero();
+        assertThat(run.err()).isEmpty();
+        processes.awaitNone(Mortise.LONG);
+        assertThat(isMarked()).isTrue();
     }
 
     @Test

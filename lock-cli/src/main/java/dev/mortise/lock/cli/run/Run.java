@@ -318,13 +318,16 @@ public final class Run implements LockListener, SignalHandler, Runnable {
                 if (staying.isEmpty()) {
                     return true;
                 }
-                Text.complain("ending the processes that the command left running, whose work may be incomplete: "
-                        + Machine.describe(staying)
-                        + (stopRequested
-                                ? ""
-                                : "; wait for them in the command, or raise "
-                                        + (cutByHold ? "--max-hold" : "--linger")));
-                return limits.linger() != null && !cutByHold;
+                boolean asked = limits.linger() != null && !cutByHold;
+                if (!asked || stopRequested || !Text.isQuiet()) {
+                    Text.complain("ending the processes that the command left running, whose work may be incomplete: "
+                            + Machine.describe(staying)
+                            + (stopRequested
+                                    ? ""
+                                    : "; wait for them in the command, or raise "
+                                            + (cutByHold ? "--max-hold" : "--linger")));
+                }
+                return asked;
             }
             TimeUnit.NANOSECONDS.sleep(pauses.next());
         }
