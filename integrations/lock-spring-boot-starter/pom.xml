@@ -277,6 +277,12 @@
           <scope>test</scope>
         </dependency>
         <dependency>
+          <groupId>org.springframework.retry</groupId>
+          <artifactId>spring-retry</artifactId>
+          <version>2.0.13</version>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
           <groupId>org.apache.activemq</groupId>
           <artifactId>activemq-broker</artifactId>
           <version>6.1.7</version>

@@ -2,6 +2,7 @@ package dev.mortise.lock.spring;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LeaseLostException;
@@ -16,10 +17,14 @@ import javax.sql.DataSource;
 import org.apache.activemq.ActiveMQConnectionFactory;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.springframework.context.annotation.Import;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
 import org.springframework.jdbc.support.JdbcTransactionManager;
 import org.springframework.jms.core.JmsTemplate;
 import org.springframework.jms.listener.DefaultMessageListenerContainer;
+import org.springframework.retry.annotation.Backoff;
+import org.springframework.retry.annotation.RetryConfiguration;
+import org.springframework.retry.annotation.Retryable;
 import org.springframework.transaction.annotation.Transactional;
 import org.springframework.transaction.interceptor.TransactionAspectSupport;
 import org.springframework.transaction.support.TransactionSynchronization;
@@ -77,6 +82,24 @@ class CompletionTest extends Applications {
         public CompletableFuture<String> later(Runnable body) {
             body.run();
             return CompletableFuture.completedFuture("booked");
+        }
+    }
+
+    /** {@code @EnableRetry} imports the same class, but also needs AspectJ. */
+    @Import(RetryConfiguration.class)
+    static class Retried {
+        @Locked(name = "event", key = "#id", onceFor = "1h")
+        @Retryable(maxAttempts = 2, backoff = @Backoff(1))
+        @Transactional
+        public void once(int id, Body body) throws Exception {
+            body.run();
+        }
+
+        @Locked(name = "mail", key = "#id", untilDoneEvery = "1h")
+        @Retryable(maxAttempts = 2, backoff = @Backoff(1))
+        @Transactional
+        public void untilDone(int id, Body body) throws Exception {
+            body.run();
         }
     }
 
@@ -141,6 +164,48 @@ class CompletionTest extends Applications {
                     }))
                     .isInstanceOf(InterruptedException.class);
             assertThat(booked()).as("noRollbackFor").isOne();
+        }
+    }
+
+    /** Each attempt books, and then takes its step. */
+    private Body attempts(Body... steps) {
+        AtomicInteger attempt = new AtomicInteger();
+        return () -> {
+            book();
+            steps[attempt.getAndIncrement()].run();
+        };
+    }
+
+    @Test
+    void aCommitStaysDoneWhateverTheOtherAttemptsDo() throws Exception {
+        Retried retried = start(Retried.class);
+        jdbc.execute("CREATE TABLE bookings (n INT)");
+        Body fails = () -> {
+            throw new IOException();
+        };
+        Body failsAfterCommit = () -> afterCommit(() -> {
+            throw new ArithmeticException();
+        });
+        Body rollsBack =
+                () -> TransactionAspectSupport.currentTransactionStatus().setRollbackOnly();
+        for (Recipe recipe : List.<Recipe>of(retried::once, retried::untilDone)) {
+            Throwable seen = catchThrowable(() -> recipe.run(1, attempts(failsAfterCommit, fails)));
+            recipe.run(1, this::book);
+            assertThat(booked()).isOne();
+            assertThat(seen).isInstanceOf(IOException.class);
+
+            recipe.run(2, attempts(failsAfterCommit, rollsBack));
+            recipe.run(3, attempts(fails, () -> {}));
+            assertThatThrownBy(() -> recipe.run(4, attempts(fails, failsAfterCommit)))
+                    .isInstanceOf(ArithmeticException.class);
+            assertThat(booked()).isEqualTo(3);
+            assertThatThrownBy(() -> recipe.run(5, attempts(fails, fails))).isInstanceOf(IOException.class);
+            recipe.run(6, attempts(fails, rollsBack));
+            assertThat(booked()).isZero();
+            for (int id = 2; id <= 6; id++) {
+                recipe.run(id, this::book);
+                assertThat(booked()).as("event %d", id).isEqualTo(id < 5 ? 0 : 1);
+            }
         }
     }
 

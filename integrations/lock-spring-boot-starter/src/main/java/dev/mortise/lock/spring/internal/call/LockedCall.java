@@ -43,17 +43,8 @@ final class LockedCall {
     private enum Commit {
         NO_TRANSACTION,
         MISSING,
-        DONE,
-        /** An attempt has committed, but a later one has not. */
-        DONE_EARLIER;
-
-        boolean hasHappened() {
-            return this == DONE || this == DONE_EARLIER;
-        }
-
-        boolean isMissing() {
-            return this == MISSING || this == DONE_EARLIER;
-        }
+        /** An attempt has committed, which a later one cannot undo. */
+        DONE
     }
 
     private final LockInterceptor.Parts beans;
@@ -150,14 +141,14 @@ final class LockedCall {
             try {
                 proceed(CallLocks.borrowing(lease));
             } catch (Exception | Error e) {
-                if (!commit.hasHappened()) {
+                if (commit != Commit.DONE) {
                     throw e;
                 }
                 failureAfterCommit = e;
             } catch (Throwable e) {
                 throw new UndeclaredThrowableException(e);
             }
-            if (commit.isMissing()) {
+            if (commit == Commit.MISSING) {
                 throw new RolledBack();
             }
             phase = Phase.RETURNED;
@@ -251,7 +242,9 @@ final class LockedCall {
         if (!method.kind().recordsSuccess() || !Transactions.Snapshot.take().isOpen()) {
             return inner.proceed();
         }
-        commit = commit.hasHappened() ? Commit.DONE_EARLIER : Commit.MISSING;
+        if (commit != Commit.DONE) {
+            commit = Commit.MISSING;
+        }
         try {
             Object value = inner.proceed();
             Transactions.afterCommit(() -> commit = Commit.DONE);
