@@ -26,6 +26,9 @@ import org.springframework.aot.hint.annotation.Reflective;
  * until that completes. As with all of Spring's proxies, a call from within the same bean is not intercepted. Other methods
  * that no proxy intercepts, or whose work would outlive the lock, are refused at start-up.
  *
+ * <p>The method always waits for its lock on its caller's thread, also if it returns a future. On an event loop, use {@link
+ * dev.mortise.lock.DistributedLock#callAsync} instead.
+ *
  * <p>At most one of {@link #atMostEvery}, {@link #untilDoneEvery}, {@link #onceFor}, {@link #mode} and {@link #permits} may
  * be given.
  *

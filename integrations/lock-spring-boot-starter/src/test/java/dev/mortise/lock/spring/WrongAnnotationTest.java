@@ -179,7 +179,7 @@ class WrongAnnotationTest {
         return Stream.of(
                 Arguments.of(Private.class, "remove that modifier"),
                 Arguments.of(Final.class, "remove that modifier"),
-                Arguments.of(Reactive.class, "return a CompletableFuture"),
+                Arguments.of(Reactive.class, "callAsync"),
                 Arguments.of(SkipsAResult.class, "void or an Optional"),
                 Arguments.of(UnknownParameter.class, "[#id, #p0, #a0]"),
                 Arguments.of(NoParameter.class, "write #NAME"),

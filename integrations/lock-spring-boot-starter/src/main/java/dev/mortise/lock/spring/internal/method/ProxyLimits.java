@@ -81,7 +81,9 @@ public final class ProxyLimits {
         require(
                 !KotlinDetector.isSuspendingFunction(method)
                         && !isLazy(ResolvableType.forMethodReturnType(method, target)),
-                "its work would run after the lock is released; return a CompletableFuture or a plain value");
+                "its work would run after the lock is released; return a plain value, or remove the annotation and use"
+                        + " LockClient.lock(name).callAsync, because a @Locked method always waits for its lock on its"
+                        + " caller's thread");
     }
 
     private static boolean isCallback(Method method, Class<?> target, Class<?> callback, String name) {
