@@ -1,6 +1,7 @@
 package dev.mortise.lock.spring;
 
 import static dev.mortise.lock.spring.Calls.Lock.FENCED;
+import static dev.mortise.lock.spring.Calls.Lock.PLAIN;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -20,6 +21,7 @@ import org.springframework.dao.OptimisticLockingFailureException;
 class CallersStateTest extends JpaApplications {
     private static final String DEFAULT = "spring.application.name=shop";
     private static final String FAIL = "mortise.stale-entities=fail";
+    private static final String ADVICE = "Read them inside the method";
     private static final Instant TOO_PRECISE = Instant.ofEpochSecond(1, 123_456_789);
 
     private void open(String mode) {
@@ -102,7 +104,11 @@ class CallersStateTest extends JpaApplications {
             entities.unwrap(Session.class).setReadOnly(line, true);
             line.price = 90;
             assertThat(locked(() -> line.price)).isEqualTo(90);
-            assertThat(log.containing("stale")).singleElement().asString().contains("read-only", FAIL);
+            assertThat(log.containing("stale"))
+                    .singleElement()
+                    .asString()
+                    .contains("read-only", ADVICE)
+                    .doesNotContain(FAIL);
             if (mode.equals(DEFAULT)) {
                 // Reading this collection again would cascade to the line.
                 elsewhere("DELETE FROM line WHERE id = 101");
@@ -180,7 +186,19 @@ class CallersStateTest extends JpaApplications {
         }
         assertThat(log.containing("filtered collection"))
                 .hasSize(mode.equals(DEFAULT) ? 1 : 0)
-                .allSatisfy(line -> assertThat(line).contains("Invoice", FAIL));
+                .allSatisfy(line -> assertThat(line).contains("Invoice", ADVICE).doesNotContain(FAIL));
+    }
+
+    @Test
+    void aReadOnlyTransactionGetsAWarningAndNoRefresh() {
+        open(DEFAULT);
+        transaction.setReadOnly(true);
+        inTransaction(() -> {
+            Invoice invoice = invoice();
+            elsewhere("UPDATE invoice SET paid = 100");
+            assertThat(PLAIN.call(calls, "a", () -> invoice.paid)).isZero();
+        });
+        assertThat(log.containing("stale")).singleElement().asString().contains("read-only");
     }
 
     private void sellTheLastSeatAfterARival() {
@@ -204,6 +222,10 @@ class CallersStateTest extends JpaApplications {
     void aCollectionThatStaysStaleIsLoggedInEveryMode() {
         open("mortise.stale-entities=refresh");
         sellTheLastSeatAfterARival();
-        assertThat(log.containing("stale")).singleElement().asString().contains("collection", FAIL);
+        assertThat(log.containing("stale"))
+                .singleElement()
+                .asString()
+                .contains("collection", ADVICE)
+                .doesNotContain(FAIL);
     }
 }

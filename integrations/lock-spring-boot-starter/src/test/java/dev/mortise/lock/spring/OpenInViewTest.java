@@ -223,7 +223,8 @@ class OpenInViewTest extends JpaApplications {
         assertThat(log.containing("@Version"))
                 .singleElement()
                 .asString()
-                .contains("mortise.stale-entities=fail", "Wallet[");
+                .contains("inside the method", "Wallet[")
+                .doesNotContain("=fail");
     }
 
     @Test

@@ -107,8 +107,8 @@ final class StaleEntities {
             if (mode == StaleMode.UNSET && (mayReload || entity.deleted || !entity.newValues.isEmpty())) {
                 method.warnOnce(
                         "has refreshed entities that were read before its lock. That replaces a filtered collection"
-                                + " with the whole one, and a new @Version no longer guards earlier checks. Set"
-                                + " mortise.stale-entities=fail to refuse such a call, or refresh to accept it",
+                                + " with the whole one, and a new @Version no longer guards earlier checks. Read them"
+                                + " inside the method, or set mortise.stale-entities=refresh to accept this",
                         entity.describeChange());
             }
         }

@@ -61,8 +61,7 @@ public final class StaleReads {
     static void warn(LockedMethod method, String obstacle) {
         method.warnOnce(
                 "can get stale entities that were read before its lock, and lose updates. They are not read again,"
-                        + " because " + obstacle + ". Read them inside the method, and set mortise.stale-entities=fail,"
-                        + " which refuses a call if a compared entity has changed");
+                        + " because " + obstacle + ". Read them inside the method");
     }
 
     /** The fence detects a stale snapshot, except H2's for each table. SERIALIZABLE protects itself. */
