@@ -158,6 +158,21 @@ class OpenInViewTest extends JpaApplications {
         assertThat(number("SELECT total FROM basket")).isEqualTo(100);
     }
 
+    @ParameterizedTest
+    @ValueSource(strings = {"NULL", "now()"})
+    void ofTwoChangesOfATimeTheLastWins(String before) {
+        open();
+        jdbc.update("UPDATE basket SET touched = " + before);
+        Instant seen = Instant.ofEpochSecond(1);
+        inRequest(() -> {
+            basket().touched = seen;
+            elsewhere("UPDATE basket SET total = 100, touched = now() + INTERVAL '1' DAY");
+            deposit();
+        });
+        assertThat(basket().total).isEqualTo(101);
+        assertThat(basket().touched).isEqualTo(seen);
+    }
+
     @Test
     void aChangedCollectionIsReadAgainAndAChangeToTheOldOneFails() {
         open();

@@ -1,7 +1,9 @@
 package dev.mortise.lock.spring.internal.jpa;
 
+import java.time.temporal.Temporal;
 import java.util.Arrays;
 import java.util.Collection;
+import java.util.Date;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Objects;
@@ -118,11 +120,17 @@ final class CachedEntity {
                 && !types[property].isEqual(now, before, session.getFactory());
     }
 
-    /** Whether the caller's unsaved change meets another. */
+    /** Whether the caller's unsaved change meets another. For a time, such as that of the latest visit, the last writer wins. */
     boolean conflicts() {
         return (deleted || hasNewVersion())
                 ? properties().anyMatch(this::isDirty)
-                : newValues.keySet().stream().anyMatch(i -> isDirty(i) && differs(i, values[i], newValues.get(i)));
+                : newValues.keySet().stream()
+                        .anyMatch(i -> isDirty(i) && !isTime(i) && differs(i, values[i], newValues.get(i)));
+    }
+
+    private boolean isTime(int property) {
+        Object value = loaded[property] == null ? values[property] : loaded[property];
+        return value instanceof Temporal || value instanceof Date;
     }
 
     /** Hibernate's refresh also runs {@code @PostLoad}, but replaces every collection and mutable value. */
