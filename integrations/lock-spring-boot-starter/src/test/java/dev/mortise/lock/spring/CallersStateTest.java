@@ -5,12 +5,14 @@ import static dev.mortise.lock.spring.Calls.Lock.PLAIN;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.mortise.lock.spring.jpa.Cart;
 import dev.mortise.lock.spring.jpa.Invoice;
 import dev.mortise.lock.spring.jpa.Invoice.Line;
 import dev.mortise.lock.spring.jpa.Invoice.Rate;
 import java.time.Instant;
 import java.util.List;
 import java.util.concurrent.Callable;
+import java.util.function.Consumer;
 import org.hibernate.Session;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -187,6 +189,69 @@ class CallersStateTest extends JpaApplications {
         assertThat(log.containing("filtered collection"))
                 .hasSize(mode.equals(DEFAULT) ? 1 : 0)
                 .allSatisfy(line -> assertThat(line).contains("Invoice", ADVICE).doesNotContain(FAIL));
+    }
+
+    private static Cart.Pick pick(Cart cart) {
+        Cart.Pick item = new Cart.Pick();
+        item.cart = cart;
+        return item;
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {DEFAULT, FAIL})
+    void anUnsavedElementOfALazyCollectionIsNoChange(String mode) {
+        open(mode);
+        List<Consumer<Cart>> additions = List.of(
+                cart -> cart.items.add(pick(cart)),
+                cart -> cart.itemSet.add(pick(cart)),
+                cart -> cart.itemsByName.put("new", pick(cart)),
+                cart -> {
+                    Cart.Gift gift = new Cart.Gift();
+                    gift.cart = cart;
+                    cart.gifts.add(gift);
+                },
+                cart -> {
+                    Cart.Promotion promotion = new Cart.Promotion();
+                    promotion.code += cart.id;
+                    promotion.cart = cart;
+                    cart.promotions.add(promotion);
+                });
+        long carts = 0;
+        for (Consumer<Cart> add : additions) {
+            for (Consumer<Runnable> scope : List.<Consumer<Runnable>>of(this::inRequest, this::inTransaction)) {
+                long id = ++carts;
+                jdbc.update("INSERT INTO cart (id, total) VALUES (?, 0)", id);
+                scope.accept(() -> {
+                    Cart cart = entities.find(Cart.class, id);
+                    add.accept(cart);
+                    long size = cart.items.size()
+                            + cart.itemSet.size()
+                            + cart.itemsByName.size()
+                            + cart.gifts.size()
+                            + cart.promotions.size();
+                    locked(() -> cart.total += size);
+                });
+            }
+        }
+        assertThat(number("SELECT count(*) FROM cart WHERE total = 1 AND id IN (SELECT cart_id FROM pick"
+                        + " UNION SELECT cart_id FROM gift UNION SELECT cart_id FROM promotion)"))
+                .isEqualTo(carts);
+        assertThat(log.containing("stale")).isEmpty();
+    }
+
+    @Test
+    void anUnsavedElementIsKeptBesideAnotherHoldersElement() {
+        open(DEFAULT);
+        jdbc.update("INSERT INTO cart (id, total) VALUES (1, 0)");
+        inRequest(() -> {
+            Cart cart = entities.find(Cart.class, 1L);
+            cart.items.add(pick(cart));
+            assertThat(cart.items).hasSize(1);
+            elsewhere("INSERT INTO pick (id, name, cart_id) VALUES (999, 'other', 1)");
+            locked(() -> ++cart.total);
+        });
+        assertThat(number("SELECT count(*) FROM pick WHERE cart_id = 1")).isEqualTo(2);
+        assertThat(log.containing("a collection has changed")).hasSize(1);
     }
 
     @Test

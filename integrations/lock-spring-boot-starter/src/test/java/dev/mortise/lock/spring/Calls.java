@@ -45,4 +45,9 @@ class Calls {
     @Locked(name = "call", key = "#key", fenced = true, patience = "0")
     @Transactional
     public void impatient(String key) {}
+
+    @Locked(name = "bare")
+    public void withoutTransaction(Runnable body) {
+        body.run();
+    }
 }

@@ -42,6 +42,9 @@ final class CachedEntity {
     /** Hibernate's refresh would join that target, and set the reference to null. */
     boolean cascadesToHiddenTarget;
 
+    /** Hibernate's refresh would read that large object, and fail. */
+    boolean hasUnreadableLob;
+
     CachedEntity(SessionImplementor session, Object entity, EntityEntry entry) {
         this.session = session;
         this.entity = entity;
@@ -104,7 +107,10 @@ final class CachedEntity {
 
     /** Hibernate's refresh cascades to any entity, and discards unsaved changes. */
     boolean survivesReload() {
-        return !cascadesToHiddenTarget && !mayHaveCallersState() && properties().noneMatch(this::isDirty);
+        return !cascadesToHiddenTarget
+                && !hasUnreadableLob
+                && !mayHaveCallersState()
+                && properties().noneMatch(this::isDirty);
     }
 
     private boolean isDirty(int property) {

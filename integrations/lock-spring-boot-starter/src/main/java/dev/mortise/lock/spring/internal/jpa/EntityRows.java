@@ -9,6 +9,8 @@ import java.math.BigDecimal;
 import java.math.RoundingMode;
 import java.sql.Blob;
 import java.sql.Clob;
+import java.sql.Connection;
+import java.sql.SQLException;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoField;
@@ -59,7 +61,17 @@ final class EntityRows {
             List<CachedEntity> owners = entities.stream()
                     .filter(entity -> isFetched(types[i], entity.loaded[i]))
                     .toList();
-            if (entities.stream().allMatch(entity -> isComparable(types[i], entity.loaded[i], factory))) {
+            if (hasLob(types[i]) && session.doReturningWork(EntityRows::refusesLobs)) {
+                if (!owners.isEmpty() || persister.getPropertyCascadeStyles()[i].doCascade(REFRESH)) {
+                    entities.forEach(entity -> entity.hasUnreadableLob = true);
+                }
+                if (!owners.isEmpty()) {
+                    StaleReads.warn(
+                            method,
+                            owners.get(0) + "." + persister.getPropertyNames()[i]
+                                    + " cannot be compared; PostgreSQL reads a @Lob only in a transaction");
+                }
+            } else if (entities.stream().allMatch(entity -> isComparable(types[i], entity.loaded[i], factory))) {
                 columns.add(i);
             } else if (types[i] instanceof CollectionType type
                     && !owners.isEmpty()
@@ -73,6 +85,26 @@ final class EntityRows {
             }
         }
         compareColumns(columns, entities);
+    }
+
+    /** Whether comparing the property reads a large object. The query for a collection also loads its new entities. */
+    private boolean hasLob(Type property) {
+        Type type = property instanceof CollectionType collection ? collection.getElementType(factory) : property;
+        return (property.isCollectionType() && type instanceof EntityType element)
+                ? Arrays.stream(element.getAssociatedEntityPersister(factory).getPropertyTypes())
+                        .anyMatch(EntityRows::isLob)
+                : isLob(type);
+    }
+
+    private static boolean isLob(Type type) {
+        return type instanceof CompositeType parts
+                ? Arrays.stream(parts.getSubtypes()).anyMatch(EntityRows::isLob)
+                : type instanceof BasicType<?> basic && basic.getJdbcType().isLob();
+    }
+
+    private static boolean refusesLobs(Connection connection) throws SQLException {
+        return connection.getAutoCommit()
+                && connection.getMetaData().getDatabaseProductName().equals("PostgreSQL");
     }
 
     /** A new collection has no key until it is flushed. */
@@ -138,9 +170,9 @@ final class EntityRows {
         Object old = loaded == null ? null : factory.getPersistenceUnitUtil().getIdentifier(loaded);
         if (id == null && old != null) {
             // The join also misses a target that is only hidden, so the row's own key decides, if it has one.
-            Object[] row = persister.getDatabaseSnapshot(entity.entry.getId(), session);
-            if (row != null && row[property] != null) {
-                id = to.isReferenceToPrimaryKey() ? row[property] : old;
+            Object key = storedKey(entity, property, to);
+            if (key != null) {
+                id = to.isReferenceToPrimaryKey() ? key : old;
                 entity.cascadesToHiddenTarget |= persister.getPropertyCascadeStyles()[property].doCascade(REFRESH);
             } else if (to.isOneToOne() && session.getLoadQueryInfluencers().hasEnabledFilters()) {
                 id = target.getDatabaseSnapshot(old, session) == null ? null : old;
@@ -159,9 +191,26 @@ final class EntityRows {
         }
     }
 
-    /** Whether this transaction has saved or removed the entity. */
+    private @Nullable Object storedKey(CachedEntity entity, int property, EntityType to) {
+        try {
+            Object[] row = persister.getDatabaseSnapshot(entity.entry.getId(), session);
+            return row == null ? null : row[property];
+        } catch (RuntimeException e) {
+            // The snapshot reads every column, and can fail on a JSON embeddable or a large object.
+            // Hibernate 6 selects fk() only as an argument of a function.
+            String key =
+                    ", coalesce(fk(e.%1$s), fk(e.%1$s))".formatted(persister.getPropertyNames()[property]);
+            var row = to.isOneToOne() ? null : query(key, "", List.of(entity)).get(entity.entry.getEntityKey());
+            return row == null ? null : row.get(0)[1];
+        }
+    }
+
+    /** Whether this transaction has saved or removed the entity, or the caller has yet to save it. */
     private boolean isOwn(EntityType type, @Nullable Object entity) {
         Object id = factory.getPersistenceUnitUtil().getIdentifier(entity);
+        if (id == null) {
+            return true;
+        }
         var context = session.getPersistenceContext();
         var holder = context.getEntityHolder(session.generateEntityKey(id, type.getAssociatedEntityPersister(factory)));
         var entry = holder == null || holder.getEntity() == null ? null : context.getEntry(holder.getEntity());

@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.WeakHashMap;
 import java.util.stream.Collectors;
+import org.hibernate.JDBCException;
 import org.hibernate.engine.spi.EntityEntry;
 import org.hibernate.engine.spi.SessionImplementor;
 import org.hibernate.engine.spi.SharedSessionContractImplementor;
@@ -126,13 +127,16 @@ final class StaleEntities {
                     sample.persister.getDatabaseSnapshot(
                             sample.entry.getId(), (SharedSessionContractImplementor) other);
                     HAS_TABLE.put(sample.persister, true);
-                } catch (SQLGrammarException e) {
+                } catch (RuntimeException e) {
                     send(connection, "PostgreSQL", "ROLLBACK TO SAVEPOINT mortise_entity");
-                    HAS_TABLE.put(sample.persister, false);
+                    // Hibernate can fail on a row that it has found. Another error of the database proves nothing.
+                    if (e instanceof SQLGrammarException || !(e instanceof JDBCException)) {
+                        HAS_TABLE.put(sample.persister, !(e instanceof SQLGrammarException));
+                    }
                 }
             });
         }
-        return HAS_TABLE.getOrDefault(sample.persister, false);
+        return HAS_TABLE.getOrDefault(sample.persister, true);
     }
 
     /** Sends the statement only to that database. Returns false if a query fails. */

@@ -1,0 +1,31 @@
+package dev.mortise.lock.json;
+
+import dev.mortise.lock.spring.jpa.Invoice.Customer;
+import jakarta.persistence.Embeddable;
+import jakarta.persistence.Entity;
+import jakarta.persistence.FetchType;
+import jakarta.persistence.Id;
+import jakarta.persistence.ManyToOne;
+import org.hibernate.annotations.JdbcTypeCode;
+import org.hibernate.type.SqlTypes;
+
+/** Outside the package that every test application scans, because H2 cannot map a JSON embeddable. */
+@Entity
+public class Parcel {
+    @Id
+    public long id;
+
+    public long scans;
+
+    @JdbcTypeCode(SqlTypes.JSON)
+    public Size size = new Size();
+
+    @ManyToOne(fetch = FetchType.LAZY)
+    public Customer customer;
+
+    @Embeddable
+    public static class Size {
+        public int weight = 1;
+        public String unit = "kg";
+    }
+}

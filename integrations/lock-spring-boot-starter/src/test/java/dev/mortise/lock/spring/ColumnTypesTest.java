@@ -1,0 +1,137 @@
+package dev.mortise.lock.spring;
+
+import static dev.mortise.lock.spring.Calls.Lock.PLAIN;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.mortise.lock.RealTime;
+import dev.mortise.lock.jdbc.PostgresServer;
+import dev.mortise.lock.json.Parcel;
+import dev.mortise.lock.spring.jpa.Article;
+import dev.mortise.lock.spring.jpa.Article.Reply;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executors;
+import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.boot.autoconfigure.domain.EntityScan;
+import org.springframework.context.annotation.Configuration;
+
+/** Entities that Hibernate cannot read in every way on PostgreSQL. */
+@RealTime
+class ColumnTypesTest extends JpaApplications {
+    @Configuration(proxyBeanMethods = false)
+    @EntityScan(basePackageClasses = {Parcel.class, Article.class})
+    static class WithJson {}
+
+    @AutoClose
+    private static final PostgresServer POSTGRES = new PostgresServer();
+
+    private void startOnPostgres() {
+        startJpa(
+                "spring.datasource.url=" + POSTGRES.url() + "?user=test",
+                "spring.jpa.hibernate.ddl-auto=create",
+                "spring.main.sources=" + WithJson.class.getName());
+    }
+
+    private void inTransaction(Runnable work) {
+        transaction.executeWithoutResult(status -> work.run());
+    }
+
+    private void asRival(Runnable work) {
+        CompletableFuture.runAsync(() -> inTransaction(work)).join();
+    }
+
+    private void locked(boolean transactional, Runnable method) {
+        if (transactional) {
+            PLAIN.call(calls, "a", Executors.callable(method));
+        } else {
+            calls.withoutTransaction(method);
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void anEntityWithAJsonEmbeddableIsCompared(boolean transactional) {
+        startOnPostgres();
+        inTransaction(() -> entities.persist(new Parcel()));
+        for (int i = 0; i < 2; i++) {
+            inRequest(() -> {
+                Parcel parcel = entities.find(Parcel.class, 0L);
+                elsewhere("UPDATE parcel SET scans = scans + 10");
+                locked(transactional, () -> parcel.scans += parcel.size.weight);
+                inTransaction(() -> {});
+            });
+        }
+        assertThat(number("SELECT scans FROM parcel")).isEqualTo(22);
+        assertThat(log.containing("stale entities")).isEmpty();
+    }
+
+    @Test
+    void anEntityWithAJsonEmbeddableKeepsAHiddenReferenceAndLosesARemovedOne() {
+        startOnPostgres();
+        inTransaction(() -> entities.persist(new Parcel()));
+        jdbc.update("INSERT INTO customer (id, deleted) VALUES (1, true)");
+        jdbc.update("UPDATE parcel SET customer_id = 1");
+        inTransaction(() -> {
+            Parcel parcel = entities.find(Parcel.class, 0L);
+            PLAIN.call(calls, "a", () -> ++parcel.scans);
+        });
+        assertThat(number("SELECT scans FROM parcel WHERE customer_id = 1")).isOne();
+        inTransaction(() -> {
+            Parcel parcel = entities.find(Parcel.class, 0L);
+            elsewhere("UPDATE parcel SET customer_id = NULL");
+            PLAIN.call(calls, "a", () -> ++parcel.scans);
+        });
+        assertThat(number("SELECT scans FROM parcel WHERE customer_id IS NULL")).isEqualTo(2);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"true, false", "true, true", "false, false"})
+    void aLobIsLeftOutOnlyWherePostgresCannotReadIt(boolean postgres, boolean transactional) {
+        if (postgres) {
+            startOnPostgres();
+        } else {
+            startJpa();
+        }
+        boolean leftOut = postgres && !transactional;
+        inTransaction(() -> entities.persist(new Reply()));
+        for (String body : new String[] {"second", "third"}) {
+            inRequest(() -> {
+                Reply reply = transaction.execute(status -> entities.find(Reply.class, 0L));
+                String before = reply.body;
+                asRival(() -> entities.find(Reply.class, 0L).body = body);
+                elsewhere("UPDATE reply SET likes = likes + 10");
+                locked(transactional, () -> reply.likes++);
+                assertThat(reply.body).isEqualTo(leftOut ? before : body);
+                inTransaction(() -> {});
+            });
+        }
+        assertThat(number("SELECT likes FROM reply")).isEqualTo(22);
+        assertThat(log.containing("Reply.body cannot be compared")).hasSize(leftOut ? 1 : 0);
+    }
+
+    @Test
+    void noKindOfLobFailsACallOutsideATransaction() {
+        startOnPostgres();
+        inTransaction(() -> entities.persist(new Article()));
+        inRequest(() -> {
+            Article article = transaction.execute(status -> entities.find(Article.class, 0L));
+            inTransaction(() ->
+                    assertThat(article.drafts.size() + article.replies.size()).isOne());
+            asRival(() -> entities.persist(new Reply()));
+            elsewhere("UPDATE reply SET article_id = 0");
+            elsewhere("UPDATE article SET views = 10");
+            locked(false, () -> article.views++);
+            inTransaction(() -> {});
+            assertThat(log.containing("cannot be compared")).hasSize(4);
+
+            locked(
+                    true,
+                    () -> assertThat(entities.find(Article.class, 0L).replies).hasSize(1));
+            assertThat(log.containing("cannot be compared")).hasSize(4);
+        });
+        assertThat(number("SELECT views FROM article")).isEqualTo(11);
+    }
+}
