@@ -8,6 +8,7 @@ import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.Providers;
 import dev.mortise.lock.spi.StoreUri;
 import java.util.ArrayList;
+import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -33,6 +34,8 @@ public final class LockStores implements AutoCloseable {
 
     private final List<Store> stores = new ArrayList<>();
     private final Providers providers;
+    private final Map<Stakes, Store> firstChoices = new EnumMap<>(Stakes.class);
+    private boolean warnedOfTwoChoices;
     private boolean closed;
 
     private LockStores(Providers providers) {
@@ -97,7 +100,8 @@ public final class LockStores implements AutoCloseable {
 
     /**
      * As {@link #at}, among the stores that can {@linkplain Lease#detach() hand a lease over}. The two methods may
-     * choose different stores, so all code that locks a given name must use the same one.
+     * choose different stores, so all code that locks a given name must use the same one. Logs a warning, once, when
+     * they have returned different stores for the same stakes.
      */
     public synchronized LockClient withHandover(Stakes stakes) {
         return choose(stakes, true);
@@ -164,6 +168,13 @@ public final class LockStores implements AutoCloseable {
                                 + ", which excludes no process on another machine, although"
                                 + " a shared store is listed too; if several machines take these locks, remove the local store");
             }
+        }
+        Store first = firstChoices.putIfAbsent(stakes, weakest);
+        if (first != null && !first.equals(weakest) && !warnedOfTwoChoices) {
+            warnedOfTwoChoices = true;
+            warn("at(" + stakes + ") selects " + (handover ? first : weakest).shown + ", but withHandover(" + stakes
+                    + ") selects " + (handover ? weakest : first).shown
+                    + "; their locks do not exclude each other, so use the same method wherever a name is locked");
         }
         return client;
     }

@@ -11,7 +11,9 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
+import java.util.function.Consumer;
 import java.util.logging.Logger;
+import java.util.stream.IntStream;
 import net.jqwik.api.Arbitraries;
 import net.jqwik.api.Arbitrary;
 import net.jqwik.api.ForAll;
@@ -26,6 +28,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 @ExtendWith(QuietLog.class)
 class LockStoresTest {
@@ -276,6 +279,35 @@ class LockStoresTest {
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("scheme etcd")
                 .hasMessageContaining("quorum");
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void warnsOnceIfHandoverSelectsAnotherStoreForTheSameStakes(boolean handoverFirst) {
+        LockBackend plain = ChangedBackend.declaring(new InMemoryBackend(), features -> features);
+        try (LogLines log = new LogLines();
+                LockClient without = LockClient.builder(ChangedBackend.of(plain, "toString", unused -> "plain"))
+                        .build();
+                LockClient with = LockClient.builder(new InMemoryBackend()).build()) {
+            LockStores same = LockStores.of(with, without);
+            assertThat(same.at(Stakes.LOW)).isSameAs(same.withHandover(Stakes.LOW));
+            LockStores stores = LockStores.of(without, with, LockClient.connect("quorum://q"));
+            assertThat(stores.at(Stakes.MEDIUM)).isNotIn(with, without);
+            Consumer<Boolean> choose =
+                    handover -> assertThat(handover ? stores.withHandover(Stakes.LOW) : stores.at(Stakes.LOW))
+                            .isSameAs(handover ? with : without);
+            choose.accept(handoverFirst);
+            choose.accept(handoverFirst);
+            assertThat(log.containing("withHandover")).isEmpty();
+            choose.accept(!handoverFirst);
+            assertThat(log.containing("withHandover")).hasSize(1);
+            IntStream.range(0, 100).parallel().forEach(i -> choose.accept(i % 2 == 0));
+            assertThat(log.containing("withHandover"))
+                    .singleElement()
+                    .asString()
+                    .contains("WARNING", "at(LOW) selects " + without, "withHandover(LOW) selects " + with);
+            stores.close();
+        }
     }
 
     @Test
