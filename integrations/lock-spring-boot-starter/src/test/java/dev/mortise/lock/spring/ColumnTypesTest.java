@@ -113,6 +113,21 @@ class ColumnTypesTest extends JpaApplications {
     }
 
     @Test
+    void lobsThatAreNullDoNotKeepACollectionFromBeingRefreshed() {
+        startOnPostgres();
+        inTransaction(() -> entities.persist(new Article()));
+        jdbc.update("UPDATE article SET image = NULL, teaser = NULL");
+        jdbc.update("DELETE FROM article_drafts");
+        inRequest(() -> {
+            Article article = entities.find(Article.class, 0L);
+            assertThat(article.drafts.size() + article.replies.size()).isZero();
+            elsewhere("INSERT INTO reply (id, likes, article_id) VALUES (1, 0, 0)");
+            locked(false, () -> assertThat(article.replies).hasSize(1));
+        });
+        assertThat(log.containing("cannot be compared")).isEmpty();
+    }
+
+    @Test
     void noKindOfLobFailsACallOutsideATransaction() {
         startOnPostgres();
         inTransaction(() -> entities.persist(new Article()));

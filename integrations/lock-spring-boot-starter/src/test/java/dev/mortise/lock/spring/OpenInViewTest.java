@@ -24,6 +24,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.dao.ConcurrencyFailureException;
+import org.springframework.dao.OptimisticLockingFailureException;
 
 /** Requests that have read entities before they take the lock, with Spring's interceptor for open-in-view. */
 class OpenInViewTest extends JpaApplications {
@@ -158,11 +159,23 @@ class OpenInViewTest extends JpaApplications {
         assertThat(number("SELECT total FROM basket")).isEqualTo(100);
     }
 
-    @ParameterizedTest
-    @ValueSource(strings = {"NULL", "now()"})
-    void ofTwoChangesOfATimeTheLastWins(String before) {
+    /** An empty time, such as {@code paidAt}, stands for a state, which only one request may change. */
+    @Test
+    void twoChangesOfAnEmptyTimeConflict() {
         open();
-        jdbc.update("UPDATE basket SET touched = " + before);
+        jdbc.update("UPDATE basket SET touched = NULL");
+        inRequest(() -> {
+            basket().touched = Instant.ofEpochSecond(1);
+            elsewhere("UPDATE basket SET total = 100, touched = now()");
+            assertThatThrownBy(this::deposit).isInstanceOf(OptimisticLockingFailureException.class);
+        });
+        assertThat(basket().total).isEqualTo(100);
+    }
+
+    @Test
+    void ofTwoChangesOfATimeTheLastWins() {
+        open();
+        jdbc.update("UPDATE basket SET touched = now()");
         Instant seen = Instant.ofEpochSecond(1);
         inRequest(() -> {
             basket().touched = seen;

@@ -131,12 +131,9 @@ final class CachedEntity {
         return (deleted || hasNewVersion())
                 ? properties().anyMatch(this::isDirty)
                 : newValues.keySet().stream()
-                        .anyMatch(i -> isDirty(i) && !isTime(i) && differs(i, values[i], newValues.get(i)));
-    }
-
-    private boolean isTime(int property) {
-        Object value = loaded[property] == null ? values[property] : loaded[property];
-        return value instanceof Temporal || value instanceof Date;
+                        .anyMatch(i -> isDirty(i)
+                                && differs(i, values[i], newValues.get(i))
+                                && !(loaded[i] instanceof Temporal || loaded[i] instanceof Date));
     }
 
     /** Hibernate's refresh also runs {@code @PostLoad}, but replaces every collection and mutable value. */

@@ -26,6 +26,7 @@ import java.util.Objects;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.hibernate.LockMode;
 import org.hibernate.bytecode.enhance.spi.LazyPropertyInitializer;
 import org.hibernate.collection.spi.PersistentCollection;
@@ -61,10 +62,9 @@ final class EntityRows {
             List<CachedEntity> owners = entities.stream()
                     .filter(entity -> isFetched(types[i], entity.loaded[i]))
                     .toList();
-            if (hasLob(types[i]) && session.doReturningWork(EntityRows::refusesLobs)) {
-                if (!owners.isEmpty() || persister.getPropertyCascadeStyles()[i].doCascade(REFRESH)) {
-                    entities.forEach(entity -> entity.hasUnreadableLob = true);
-                }
+            boolean isRead = !owners.isEmpty() || persister.getPropertyCascadeStyles()[i].doCascade(REFRESH);
+            if (isRead && hasUnreadableLob(i, entities)) {
+                entities.forEach(entity -> entity.hasUnreadableLob = true);
                 if (!owners.isEmpty()) {
                     StaleReads.warn(
                             method,
@@ -87,19 +87,40 @@ final class EntityRows {
         compareColumns(columns, entities);
     }
 
-    /** Whether comparing the property reads a large object. The query for a collection also loads its new entities. */
-    private boolean hasLob(Type property) {
-        Type type = property instanceof CollectionType collection ? collection.getElementType(factory) : property;
-        return (property.isCollectionType() && type instanceof EntityType element)
-                ? Arrays.stream(element.getAssociatedEntityPersister(factory).getPropertyTypes())
-                        .anyMatch(EntityRows::isLob)
-                : isLob(type);
+    /** Outside a transaction, PostgreSQL reads a large object only if it is null. A collection's query loads its entities. */
+    private boolean hasUnreadableLob(int property, List<CachedEntity> entities) {
+        String path = "e." + persister.getPropertyNames()[property];
+        Type element = types[property] instanceof CollectionType collection ? collection.getElementType(factory) : null;
+        Stream<String> lobs = element == null ? lobs(path, types[property]) : lobs("c", element);
+        if (element instanceof EntityType child) {
+            EntityPersister target = child.getAssociatedEntityPersister(factory);
+            lobs = lobs("c", target.getPropertyNames(), target.getPropertyTypes());
+        }
+        String anySet = lobs.map(lob -> lob + " is not null").collect(Collectors.joining(" or "));
+        return !anySet.isEmpty()
+                && session.doReturningWork(EntityRows::refusesLobs)
+                && query(
+                                ", case when " + anySet + " then 1 end",
+                                element == null ? "" : " join " + path + " c",
+                                entities)
+                        .values()
+                        .stream()
+                        .flatMap(List::stream)
+                        .anyMatch(row -> row[1] != null);
     }
 
-    private static boolean isLob(Type type) {
+    /** The paths of the large objects that Hibernate reads with their row, unlike a {@code Blob} or {@code Clob}. */
+    private static Stream<String> lobs(String path, Type type) {
         return type instanceof CompositeType parts
-                ? Arrays.stream(parts.getSubtypes()).anyMatch(EntityRows::isLob)
-                : type instanceof BasicType<?> basic && basic.getJdbcType().isLob();
+                ? lobs(path, parts.getPropertyNames(), parts.getSubtypes())
+                : Stream.of(path)
+                        .filter(each -> type instanceof BasicType<?> basic
+                                && basic.getJdbcType().isLob()
+                                && isSelectable(type));
+    }
+
+    private static Stream<String> lobs(String path, String[] names, Type[] types) {
+        return IntStream.range(0, types.length).boxed().flatMap(i -> lobs(path + "." + names[i], types[i]));
     }
 
     private static boolean refusesLobs(Connection connection) throws SQLException {
