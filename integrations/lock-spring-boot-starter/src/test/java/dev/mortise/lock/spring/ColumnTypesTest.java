@@ -8,6 +8,7 @@ import dev.mortise.lock.jdbc.PostgresServer;
 import dev.mortise.lock.json.Parcel;
 import dev.mortise.lock.spring.jpa.Article;
 import dev.mortise.lock.spring.jpa.Article.Reply;
+import dev.mortise.lock.spring.jpa.Basket.Wallet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import org.junit.jupiter.api.AutoClose;
@@ -125,6 +126,23 @@ class ColumnTypesTest extends JpaApplications {
             locked(false, () -> assertThat(article.replies).hasSize(1));
         });
         assertThat(log.containing("cannot be compared")).isEmpty();
+    }
+
+    @Test
+    void aLobDoesNotKeepAnotherEntityFromBeingRefreshed() {
+        startOnPostgres();
+        inTransaction(() -> {
+            entities.persist(new Reply());
+            entities.persist(new Wallet());
+        });
+        inRequest(() -> {
+            inTransaction(() -> entities.find(Reply.class, 0L));
+            Wallet wallet = entities.find(Wallet.class, 0L);
+            elsewhere("UPDATE wallet SET funds = 10, version = version + 1");
+            locked(false, () -> wallet.funds++);
+            inTransaction(() -> {});
+        });
+        assertThat(number("SELECT funds FROM wallet")).isEqualTo(11);
     }
 
     @Test

@@ -107,10 +107,7 @@ final class CachedEntity {
 
     /** Hibernate's refresh cascades to any entity, and discards unsaved changes. */
     boolean survivesReload() {
-        return !cascadesToHiddenTarget
-                && !hasUnreadableLob
-                && !mayHaveCallersState()
-                && properties().noneMatch(this::isDirty);
+        return !cascadesToHiddenTarget && !mayHaveCallersState() && properties().noneMatch(this::isDirty);
     }
 
     private boolean isDirty(int property) {

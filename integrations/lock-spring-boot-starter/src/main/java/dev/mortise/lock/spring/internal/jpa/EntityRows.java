@@ -94,7 +94,10 @@ final class EntityRows {
         Stream<String> lobs = element == null ? lobs(path, types[property]) : lobs("c", element);
         if (element instanceof EntityType child) {
             EntityPersister target = child.getAssociatedEntityPersister(factory);
-            lobs = lobs("c", target.getPropertyNames(), target.getPropertyTypes());
+            lobs = IntStream.range(0, target.getPropertyTypes().length)
+                    .filter(i -> !target.getPropertyLaziness()[i])
+                    .boxed()
+                    .flatMap(i -> lobs("c." + target.getPropertyNames()[i], target.getPropertyTypes()[i]));
         }
         String anySet = lobs.map(lob -> lob + " is not null").collect(Collectors.joining(" or "));
         return !anySet.isEmpty()
@@ -112,15 +115,13 @@ final class EntityRows {
     /** The paths of the large objects that Hibernate reads with their row, unlike a {@code Blob} or {@code Clob}. */
     private static Stream<String> lobs(String path, Type type) {
         return type instanceof CompositeType parts
-                ? lobs(path, parts.getPropertyNames(), parts.getSubtypes())
+                ? IntStream.range(0, parts.getSubtypes().length)
+                        .boxed()
+                        .flatMap(i -> lobs(path + "." + parts.getPropertyNames()[i], parts.getSubtypes()[i]))
                 : Stream.of(path)
                         .filter(each -> type instanceof BasicType<?> basic
                                 && basic.getJdbcType().isLob()
                                 && isSelectable(type));
-    }
-
-    private static Stream<String> lobs(String path, String[] names, Type[] types) {
-        return IntStream.range(0, types.length).boxed().flatMap(i -> lobs(path + "." + names[i], types[i]));
     }
 
     private static boolean refusesLobs(Connection connection) throws SQLException {

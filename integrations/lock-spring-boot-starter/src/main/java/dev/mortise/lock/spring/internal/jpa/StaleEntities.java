@@ -85,7 +85,9 @@ final class StaleEntities {
                         + " request, or read the entity inside the method");
             }
         }
-        boolean mayReload = !joins && !unsaved && all.stream().allMatch(CachedEntity::survivesReload);
+        boolean reachesLob = all.stream().anyMatch(entity -> entity.hasUnreadableLob)
+                && changed.stream().anyMatch(entity -> entity.hasUnreadableLob || entity.persister.hasCascades());
+        boolean mayReload = !joins && !unsaved && !reachesLob && all.stream().allMatch(CachedEntity::survivesReload);
         List<CachedEntity> reloads = new ArrayList<>();
         for (CachedEntity entity : changed) {
             if (entity.mayHaveCallersState()) {
