@@ -366,7 +366,7 @@ final class ClaimChecks {
             context.byName.computeIfAbsent(e.name(), n -> new ArrayList<>()).add(heir);
         }
         // The heir may have taken over and expired during the call, which some backends report as empty.
-        boolean outlasted = !over && !endedMeanwhile && e.returned() - e.invoked() > e.lease();
+        boolean outlasted = !over && !endedMeanwhile && e.returned() - e.invoked() > e.lease() && !isRenewedAfter(e);
         switch (e.outcome() == Outcome.REFUSED && outlasted ? Outcome.UNKNOWN : e.outcome()) {
             case DONE -> {
                 if (former.end == End.ADOPTED && over) {
@@ -413,6 +413,14 @@ final class ClaimChecks {
                 heir.possibleEnd = latestEnd(e);
             }
         }
+    }
+
+    /** A later renewal shows that the adopt has left the former claim alone. */
+    private boolean isRenewedAfter(Event adopt) {
+        return context.anyBetween(
+                adopt.returned(),
+                Long.MAX_VALUE,
+                e -> e.attempt() == adopt.other() && e.op() == Op.RENEW && e.outcome() == Outcome.DONE);
     }
 
     private boolean isUndisturbedRetry(Event first, Event retry) {

@@ -286,6 +286,8 @@ class CheckerTest {
         assertThat(broken(held, late, next)).isEmpty();
         assertThat(broken(held, inTime, next)).containsExactly(Rule.R7_1, Rule.R1_1, Rule.R7_3);
         assertThat(broken(held, grant(2, 2, 50, 55, 2), late)).contains(Rule.R1_1);
+        Event renewed = event(0, 0, Op.RENEW, Outcome.DONE, 1_200, 1_205).granted(1, 1_200 * MS, 10 * LEASE);
+        assertThat(broken(held, late, renewed, next)).contains(Rule.R7_1, Rule.R1_1);
     }
 
     /** A call that waited in the store may be evaluated at either end of the wait, but must keep what it grants. */
