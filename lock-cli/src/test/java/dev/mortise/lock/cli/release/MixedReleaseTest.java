@@ -82,6 +82,8 @@ class MixedReleaseTest {
     /** The first release issues no tickets on these. */
     private static final Set<Kind> LATER_TICKETS = EnumSet.of(Kind.POSTGRES_ADVISORY, Kind.MARIADB_ADVISORY, Kind.ETCD);
 
+    private static final int APPENDS_PER_CLIENT = 320;
+
     /** MongoDB's client sends the first 64 concurrent calls alone. */
     private static final int BATCHED_ON_MONGODB = 160;
 
@@ -318,11 +320,15 @@ class MixedReleaseTest {
     private void contend(ApplicationProcess old, ApplicationProcess current, int names) throws IOException {
         List<Path> tokens = tokenFiles("name", names);
         Path files = tokens.get(0).getParent();
-        old.send("append 20 " + files);
-        current.send("append 20 " + files);
-        assertThat(List.of(old.response(), current.response())).containsOnly("20");
+        int rounds = APPENDS_PER_CLIENT / names;
+        old.send("append " + rounds + " " + files);
+        current.send("append " + rounds + " " + files);
+        assertThat(List.of(old.response(), current.response())).containsOnly(String.valueOf(rounds));
         for (Path file : tokens) {
-            assertThat(tokensIn(file)).hasSize(40).doesNotHaveDuplicates().isSorted();
+            assertThat(tokensIn(file))
+                    .hasSize(2 * rounds)
+                    .doesNotHaveDuplicates()
+                    .isSorted();
         }
     }
 
