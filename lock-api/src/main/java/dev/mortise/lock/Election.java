@@ -40,9 +40,9 @@ public final class Election implements AutoCloseable {
     private static final Logger LOG = System.getLogger("dev.mortise.lock.election");
 
     /** With jitter, at least a second: long enough for a candidate that polls the store to get the lock first. */
-    private static final long FIRST_DELAY = TimeUnit.SECONDS.toNanos(2);
+    private static final long FIRST_DELAY_NANOS = TimeUnit.SECONDS.toNanos(2);
 
-    private static final long LONGEST_DELAY = TimeUnit.SECONDS.toNanos(16);
+    private static final long LONGEST_DELAY_NANOS = TimeUnit.SECONDS.toNanos(16);
 
     private record Leadership(Lease lease, Term term, long start) {}
 
@@ -56,7 +56,7 @@ public final class Election implements AutoCloseable {
     /** Guards the fields below. The engine's mutex may be taken under it. */
     private final Object monitor = new Object();
 
-    private final Backoff backoff = new Backoff(FIRST_DELAY, LONGEST_DELAY);
+    private final Backoff backoff = new Backoff(FIRST_DELAY_NANOS, LONGEST_DELAY_NANOS);
     private @Nullable CompletableFuture<Optional<Lease>> campaign;
     private @Nullable Leadership current;
     private boolean steppingDown;

@@ -51,9 +51,9 @@ public final class InMemoryBackend implements LockBackend {
     private final Map<String, Long> tokens = new HashMap<>(); // Kept after a release, so that tokens grow.
     private final Map<String, Mark> marks = new HashMap<>();
 
-    private record Entry(String owner, long token, long lease, long end) {
+    private record Entry(String owner, long token, long leaseNanos, long end) {
         Holder holder(long now) {
-            return Holder.of(owner, token, Duration.ofNanos(end - now), Duration.ofNanos(lease));
+            return Holder.of(owner, token, Duration.ofNanos(end - now), Duration.ofNanos(leaseNanos));
         }
     }
 
@@ -97,8 +97,8 @@ public final class InMemoryBackend implements LockBackend {
     }
 
     private Grant put(Claim claim, long token, long now) {
-        long lease = Nanos.of(claim.lease());
-        live.put(claim.name(), new Entry(claim.owner(), token, lease, now + lease));
+        long leaseNanos = Nanos.of(claim.lease());
+        live.put(claim.name(), new Entry(claim.owner(), token, leaseNanos, now + leaseNanos));
         return claim.granted(claim.lease(), token, now);
     }
 
@@ -128,7 +128,7 @@ public final class InMemoryBackend implements LockBackend {
         for (Grant grant : grants) {
             Entry entry = live(grant.name(), now);
             if (entry != null && entry.owner.equals(grant.owner()) && entry.token == grant.token()) {
-                live.put(grant.name(), new Entry(entry.owner, entry.token, entry.lease, now + entry.lease));
+                live.put(grant.name(), new Entry(entry.owner, entry.token, entry.leaseNanos, now + entry.leaseNanos));
                 renewed.add(grant.renewed(now));
             } else {
                 ended.add(grant);

@@ -21,7 +21,7 @@ class ClosingProperties extends VirtualTimeProperty {
     private static final Duration LONG = Duration.ofMinutes(1);
 
     /** The requests that record a success. */
-    private static final long RECORDING = 10 * REQUEST_MILLIS;
+    private static final long RECORDING_MILLIS = 10 * REQUEST_MILLIS;
 
     private interface Work {
         Object run(LockClient client, LockBody<InterruptedException> body) throws InterruptedException;
@@ -143,7 +143,7 @@ class ClosingProperties extends VirtualTimeProperty {
         try (RecipeWorld world = new RecipeWorld(seed)) {
             Work work = recipe.apply(world);
             long length = world.random.nextBoolean() ? 10 : world.random.nextLong(3 * CALL_TIMEOUT_MILLIS);
-            long closedAt = world.millis() + world.random.nextLong(Math.min(length, 300) + RECORDING);
+            long closedAt = world.millis() + world.random.nextLong(Math.min(length, 300) + RECORDING_MILLIS);
             long[] finishedAt = {Long.MAX_VALUE};
             boolean[] stopped = {false};
             world.actors.spawn(() -> {
@@ -172,7 +172,7 @@ class ClosingProperties extends VirtualTimeProperty {
             world.run(() -> work.run(world.clients.get(1), lease -> repeated[0] = true));
             if (finishedAt[0] == Long.MAX_VALUE) {
                 assertThat(repeated[0]).as("unfinished work is repeated").isTrue();
-            } else if (finishedAt[0] < closedAt + CALL_TIMEOUT_MILLIS - RECORDING) {
+            } else if (finishedAt[0] < closedAt + CALL_TIMEOUT_MILLIS - RECORDING_MILLIS) {
                 assertThat(repeated[0]).as("finished work is not repeated").isFalse();
                 reached++;
             }

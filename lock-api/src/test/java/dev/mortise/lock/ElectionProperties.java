@@ -21,7 +21,7 @@ import org.junit.jupiter.api.Test;
 /** Elections under partitions, resignations and leaders that end their own terms. */
 class ElectionProperties extends VirtualTimeProperty {
     /** The time for a lease to expire, plus the pause between terms and the waiter's back-off. */
-    private static final long RECOVERY = LEASE_MILLIS + 2000 + 1000;
+    private static final long RECOVERY_MILLIS = LEASE_MILLIS + 2000 + 1000;
 
     private enum Variant {
         CORRECT,
@@ -88,7 +88,7 @@ class ElectionProperties extends VirtualTimeProperty {
                 elections.get(awaitLeader(world, elections)).close();
             }
             assertThat(world.actors.finishWithin(1000)).isTrue();
-            world.actors.advance(RECOVERY);
+            world.actors.advance(RECOVERY_MILLIS);
             assertThat(world.store.holder("leader")).isEmpty();
             assertThat(tokens).as("terms grow").isSorted().doesNotHaveDuplicates();
             terms += tokens.size();
@@ -96,13 +96,13 @@ class ElectionProperties extends VirtualTimeProperty {
     }
 
     private static int awaitLeader(RecipeWorld world, List<Election> elections) {
-        for (long end = world.millis() + RECOVERY; world.millis() < end; ) {
+        for (long end = world.millis() + RECOVERY_MILLIS; world.millis() < end; ) {
             List<Integer> leaders = step(world, elections);
             if (!leaders.isEmpty()) {
                 return leaders.get(0);
             }
         }
-        throw new AssertionError("a leader appears within " + RECOVERY + " ms");
+        throw new AssertionError("a leader appears within " + RECOVERY_MILLIS + " ms");
     }
 
     private static List<Integer> step(RecipeWorld world, List<Election> elections) {

@@ -55,8 +55,8 @@ public final class Holds {
 
     /** The deadline as the engine computes it, with a margin of 1 % for clock drift and 2 ms for resolution. */
     public static long deadline(Grant grant) {
-        long lease = grant.lease().toNanos();
-        return grant.since() + lease - lease / 100 - 2_000_000;
+        long leaseNanos = grant.lease().toNanos();
+        return grant.since() + leaseNanos - leaseNanos / 100 - 2_000_000;
     }
 
     public static Claim claim(String name, Duration lease) {

@@ -12,7 +12,7 @@ import java.util.concurrent.locks.LockSupport;
  */
 public final class Stopwatch {
     private static final Duration FIXED = Duration.ofMillis(2_500);
-    private static final long STEP = Duration.ofMillis(10).toNanos();
+    private static final long STEP_NANOS = Duration.ofMillis(10).toNanos();
 
     /** The caller, the driver, a proxy and the server can each be delayed in turn. */
     private static final int PARTIES = 4;
@@ -60,8 +60,8 @@ public final class Stopwatch {
     private static void measureLag() {
         while (true) {
             long before = System.nanoTime();
-            LockSupport.parkNanos(STEP);
-            LAG.addAndGet(Math.max(0, System.nanoTime() - before - STEP));
+            LockSupport.parkNanos(STEP_NANOS);
+            LAG.addAndGet(Math.max(0, System.nanoTime() - before - STEP_NANOS));
         }
     }
 }

@@ -13,10 +13,10 @@ import org.HdrHistogram.Histogram;
 
 /** One round of request threads, each of which locks a name that was never used, works, and releases. */
 final class BusyService {
-    private static final long WORK = TimeUnit.MILLISECONDS.toNanos(5);
+    private static final long WORK_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
 
     /** A call that has not returned this long after the round counts as failed. */
-    private static final long LAST_CALLS = TimeUnit.MINUTES.toNanos(1);
+    private static final long LAST_CALLS_NANOS = TimeUnit.MINUTES.toNanos(1);
 
     private static final AtomicLong NAMES = new AtomicLong();
 
@@ -53,7 +53,7 @@ final class BusyService {
         long end = System.nanoTime();
         over = true;
         for (Thread thread : threads) {
-            TimeUnit.NANOSECONDS.timedJoin(thread, end + LAST_CALLS - System.nanoTime());
+            TimeUnit.NANOSECONDS.timedJoin(thread, end + LAST_CALLS_NANOS - System.nanoTime());
         }
         long stuck = threads.stream().filter(Thread::isAlive).count();
         results.put(Measure.FAILED_CALLS, (double) (failed.sum() + stuck));
@@ -68,7 +68,7 @@ final class BusyService {
 
     private void serve(CountDownLatch start) {
         try {
-            if (!start.await(LAST_CALLS, TimeUnit.NANOSECONDS)) {
+            if (!start.await(LAST_CALLS_NANOS, TimeUnit.NANOSECONDS)) {
                 failed.increment();
                 return;
             }
@@ -87,7 +87,7 @@ final class BusyService {
             LockHandle handle = session.handle(prefix + "-" + NAMES.incrementAndGet());
             handle.acquire();
             long acquire = System.nanoTime() - begin;
-            TimeUnit.NANOSECONDS.sleep(WORK);
+            TimeUnit.NANOSECONDS.sleep(WORK_NANOS);
             long worked = System.nanoTime();
             handle.release();
             if (timing) {
@@ -98,7 +98,7 @@ final class BusyService {
         } catch (Exception e) {
             failed.increment();
             // A call that fails at once must not take the CPU from the others.
-            TimeUnit.NANOSECONDS.sleep(WORK);
+            TimeUnit.NANOSECONDS.sleep(WORK_NANOS);
         }
     }
 }

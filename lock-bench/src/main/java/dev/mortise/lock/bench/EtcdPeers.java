@@ -41,8 +41,8 @@ final class EtcdPeers {
     }
 
     /** Keeps the lease alive in the background. A failure shows up as lost locks. */
-    private static void renew(Lease leases, long lease) {
-        leases.keepAlive(lease, new StreamObserver<LeaseKeepAliveResponse>() {
+    private static void renew(Lease leases, long leaseId) {
+        leases.keepAlive(leaseId, new StreamObserver<LeaseKeepAliveResponse>() {
             @Override
             public void onNext(LeaseKeepAliveResponse answer) {}
 
@@ -57,9 +57,9 @@ final class EtcdPeers {
     static Session pair(Target target) throws Exception {
         Client client = connect(target);
         KV kv = client.getKVClient();
-        long lease = grant(client.getLeaseClient());
-        renew(client.getLeaseClient(), lease);
-        PutOption leased = PutOption.builder().withLeaseId(lease).build();
+        long leaseId = grant(client.getLeaseClient());
+        renew(client.getLeaseClient(), leaseId);
+        PutOption leased = PutOption.builder().withLeaseId(leaseId).build();
         return name -> new LockHandle() {
             private final ByteSequence key = bytes("bare/" + name);
             private final ByteSequence owner = bytes(UUID.randomUUID().toString());
@@ -102,22 +102,22 @@ final class EtcdPeers {
             @Override
             public LockHandle handle(String name) {
                 return new LockHandle() {
-                    private long lease;
+                    private long leaseId;
                     private ByteSequence key = ByteSequence.EMPTY;
 
                     @Override
                     public void acquire() throws Exception {
-                        lease = grant(leases);
+                        leaseId = grant(leases);
                         if (renewed) {
-                            EtcdPeers.renew(leases, lease);
+                            EtcdPeers.renew(leases, leaseId);
                         }
-                        key = locks.lock(bytes(name), lease).get().getKey();
+                        key = locks.lock(bytes(name), leaseId).get().getKey();
                     }
 
                     @Override
                     public void release() throws Exception {
                         locks.unlock(key).get();
-                        leases.revoke(lease).get();
+                        leases.revoke(leaseId).get();
                     }
 
                     @Override
@@ -139,17 +139,17 @@ final class EtcdPeers {
         Lock locks = client.getLockClient();
         Queue<Long> recycled = new ConcurrentLinkedQueue<>();
         return name -> new LockHandle() {
-            private final long lease = keptLease(leases, recycled);
+            private final long leaseId = keptLeaseId(leases, recycled);
             private ByteSequence key = ByteSequence.EMPTY;
 
             @Override
             public void recycle() {
-                recycled.add(lease);
+                recycled.add(leaseId);
             }
 
             @Override
             public void acquire() throws Exception {
-                key = locks.lock(bytes(name), lease).get().getKey();
+                key = locks.lock(bytes(name), leaseId).get().getKey();
             }
 
             @Override
@@ -159,18 +159,18 @@ final class EtcdPeers {
 
             @Override
             public void close() throws Exception {
-                leases.revoke(lease).get();
+                leases.revoke(leaseId).get();
             }
         };
     }
 
-    private static long keptLease(Lease leases, Queue<Long> recycled) throws Exception {
+    private static long keptLeaseId(Lease leases, Queue<Long> recycled) throws Exception {
         Long kept = recycled.poll();
         if (kept != null) {
             return kept;
         }
-        long lease = grant(leases);
-        renew(leases, lease);
-        return lease;
+        long leaseId = grant(leases);
+        renew(leases, leaseId);
+        return leaseId;
     }
 }

@@ -116,12 +116,12 @@ final class ClaimState {
     }
 
     /** A transaction that attaches the key and its marker to other leases, if the key still exists. */
-    TxnRequest.Builder move(long keyLease, long markerLease) {
+    TxnRequest.Builder move(long keyLeaseId, long markerLeaseId) {
         String value = StoredLayout.value(lease.seconds());
         return TxnRequest.newBuilder()
                 .addCompare(Ops.createdAt(key(), token()))
-                .addSuccess(Ops.put(key(), value, keyLease))
-                .addSuccess(Ops.put(marker(), value, markerLease));
+                .addSuccess(Ops.put(key(), value, keyLeaseId))
+                .addSuccess(Ops.put(marker(), value, markerLeaseId));
     }
 
     synchronized boolean markerExpires() {

@@ -142,7 +142,7 @@ final class Claims {
                 return;
             }
             long sent = settings.now();
-            if (requests.txn(state.move(forKey.lease(), forMarker.lease()))
+            if (requests.txn(state.move(forKey.leaseId(), forMarker.leaseId()))
                     .await(limit)
                     .succeeded()) {
                 state.movedToTimer(sent);
@@ -223,7 +223,7 @@ final class Claims {
         }
         for (Entry entry : requests.read(Ops.key(key), limit)) {
             // Since the lease was read, the owner may have rejoined the queue, or the key may have become a ticket.
-            if (entry.lease() == lease.id() && !contains(key)) {
+            if (entry.leaseId() == lease.id() && !contains(key)) {
                 requests.txn(TxnRequest.newBuilder()
                                 .addCompare(Ops.unchanged(entry))
                                 .addSuccess(Ops.delete(key))

@@ -69,8 +69,8 @@ final class Handover {
         }
         // A delayed create could otherwise restore the key on the shared lease, and nothing would remove it.
         claims.settle(state, limit);
-        long lease = requests.grant(state.lease().seconds()).await(limit).lease();
-        if (!requests.txn(state.move(lease, lease)).await(limit).succeeded()) {
+        long leaseId = requests.grant(state.lease().seconds()).await(limit).leaseId();
+        if (!requests.txn(state.move(leaseId, leaseId)).await(limit).succeeded()) {
             throw ended();
         }
     }
@@ -144,7 +144,7 @@ final class Handover {
         if (!result.succeeded()) {
             List<Entry> key = result.reads().get(0);
             if (!heir.isShownBy(key)
-                    && (key.isEmpty() || key.get(0).lease() != heir.lease().id())) {
+                    && (key.isEmpty() || key.get(0).leaseId() != heir.lease().id())) {
                 // If an earlier request took over, its keys end by themselves.
                 if (heir.token() == 0) {
                     claims.forget(heir);

@@ -50,7 +50,7 @@ final class Holders {
             Optional<Entry> key = holdersKey(keys, head);
             return key.isEmpty()
                     ? Optional.empty()
-                    : Optional.of(holder(keys, key.get(), head, left(key.get().lease(), limit)));
+                    : Optional.of(holder(keys, key.get(), head, left(key.get().leaseId(), limit)));
         } catch (StoreFailure e) {
             throw e.toException(requests.shown(), "read the holder of " + keys);
         } catch (InterruptedException e) {
@@ -69,7 +69,7 @@ final class Holders {
                     || head.stream().anyMatch(entry -> entry.key().equals(StoredLayout.claimKey(marker.key())))) {
                 return Optional.empty();
             }
-            long left = marker.lease() == 0 ? StoredLayout.seconds(marker.value()) : left(marker.lease(), limit);
+            long left = marker.leaseId() == 0 ? StoredLayout.seconds(marker.value()) : left(marker.leaseId(), limit);
             return Optional.of(
                     Holder.quarantined(keys.owner(marker.key()), marker.created(), Duration.ofSeconds(left)));
         } catch (StoreFailure e) {
@@ -140,12 +140,12 @@ final class Holders {
         if (key == null || !StoredLayout.isKnown(key.value())) {
             return;
         }
-        Long left = leftByLease.get(key.lease());
+        Long left = leftByLease.get(key.leaseId());
         if (left == null) {
             try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
-                left = left(key.lease(), limit);
+                left = left(key.leaseId(), limit);
             }
-            leftByLease.put(key.lease(), left);
+            leftByLease.put(key.leaseId(), left);
         }
         found.put(name, holder(keys, key, queue, left));
     }
@@ -161,18 +161,21 @@ final class Holders {
 
     private static Holder holder(StoredLayout keys, Entry key, List<Entry> queue, long left) throws StoreFailure {
         String owner = keys.owner(key.key());
-        long lease = StoredLayout.seconds(key.value());
+        long leaseSeconds = StoredLayout.seconds(key.value());
         // Until its keys are on their timers, the claim can still get a later expiry.
         boolean awaitsTimer = Owners.has(owner, Owners.Flag.NEVER_RENEWED)
-                && queue.stream().noneMatch(entry -> entry.key().equals(keys.marker(owner)) && entry.lease() != 0);
+                && queue.stream().noneMatch(entry -> entry.key().equals(keys.marker(owner)) && entry.leaseId() != 0);
         return Holder.of(
-                owner, key.created(), Duration.ofSeconds(awaitsTimer ? lease : left), Duration.ofSeconds(lease));
+                owner,
+                key.created(),
+                Duration.ofSeconds(awaitsTimer ? leaseSeconds : left),
+                Duration.ofSeconds(leaseSeconds));
     }
 
     /** Returns the remaining seconds of an etcd lease, or 0 if it has ended. */
-    private long left(long lease, Deadline limit) throws StoreFailure, InterruptedException {
+    private long left(long leaseId, Deadline limit) throws StoreFailure, InterruptedException {
         try {
-            return Math.max(0, requests.timeToLive(lease).await(limit).seconds());
+            return Math.max(0, requests.timeToLive(leaseId).await(limit).seconds());
         } catch (Failures.LeaseGone e) {
             return 0;
         }

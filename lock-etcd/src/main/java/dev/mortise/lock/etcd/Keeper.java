@@ -27,7 +27,7 @@ final class Keeper {
     private static final Logger LOG = System.getLogger(Keeper.class.getName());
 
     private static final long TICK_MILLIS = 200;
-    private static final long SWEEP_INTERVAL = TimeUnit.SECONDS.toNanos(30);
+    private static final long SWEEP_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(30);
 
     /** The most pages that one tick reads after a crash was found. */
     private static final int ALERT_PAGES = 20;
@@ -49,7 +49,7 @@ final class Keeper {
         this.requests = requests;
         this.claims = claims;
         this.quarantine = quarantine;
-        nextSweep = settings.now() + SWEEP_INTERVAL;
+        nextSweep = settings.now() + SWEEP_INTERVAL_NANOS;
         cursor = settings.firstKey();
     }
 
@@ -104,7 +104,7 @@ final class Keeper {
 
     /** Reads the next page of keys. Another one is due after the interval, or at once if this one has orphans. */
     private void sweep() throws StoreFailure, InterruptedException {
-        nextSweep = settings.now() + SWEEP_INTERVAL;
+        nextSweep = settings.now() + SWEEP_INTERVAL_NANOS;
         Deadline limit = Deadline.after(settings.budget());
         List<Entry> page =
                 requests.read(Ops.range(cursor, settings.endKey()).setLimit(requests.maxOperations()), limit);

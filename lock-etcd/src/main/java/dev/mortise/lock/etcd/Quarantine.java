@@ -20,7 +20,7 @@ import java.util.concurrent.TimeUnit;
  * Even a paused leader revokes it only after that time. Thread-safe.
  */
 final class Quarantine {
-    private static final long LONGEST_ALERT = TimeUnit.SECONDS.toNanos(30);
+    private static final long LONGEST_ALERT_NANOS = TimeUnit.SECONDS.toNanos(30);
 
     private volatile Deadline alert = Deadline.after(0);
     private final Requests requests;
@@ -56,7 +56,7 @@ final class Quarantine {
             // A client renews each lease after a third of it, so its other keys vanish within that time.
             long seconds = StoredLayout.seconds(possibleHolders.get(0).value());
             alert = Deadline.after(
-                    Math.max(alert.left(), Math.min(LONGEST_ALERT, TimeUnit.SECONDS.toNanos(seconds / 3 + 2))));
+                    Math.max(alert.left(), Math.min(LONGEST_ALERT_NANOS, TimeUnit.SECONDS.toNanos(seconds / 3 + 2))));
         }
     }
 
@@ -101,13 +101,13 @@ final class Quarantine {
         Map<Long, Long> leases = new HashMap<>();
         for (Entry orphan : orphans) {
             long seconds = StoredLayout.seconds(orphan.value());
-            Long lease = leases.get(seconds);
-            if (lease == null) {
-                lease = requests.grant(seconds).await(limit).lease();
-                leases.put(seconds, lease);
+            Long leaseId = leases.get(seconds);
+            if (leaseId == null) {
+                leaseId = requests.grant(seconds).await(limit).leaseId();
+                leases.put(seconds, leaseId);
             }
             try {
-                update(orphan, Ops.put(orphan.key(), orphan.value(), lease), limit);
+                update(orphan, Ops.put(orphan.key(), orphan.value(), leaseId), limit);
             } catch (Failures.LeaseGone e) {
                 expire(List.of(orphan), limit);
             }

@@ -101,7 +101,7 @@ final class QueueEntry {
         if (key.isEmpty()) {
             return comparedQueue && marker.isEmpty() && !head.isEmpty() ? view(head, 0, limit) : null;
         }
-        if (key.get(0).lease() != state.lease().id()) {
+        if (key.get(0).leaseId() != state.lease().id()) {
             claims.forget(state);
             throw new StoreFailure(
                     "another client has a claim with this owner", "use a new claim for each attempt", Effect.NONE);

@@ -13,13 +13,13 @@ import org.jspecify.annotations.Nullable;
  * Waits until a {@link QueueEntry} is first, and keeps its lease alive meanwhile. Used by the acquiring thread only.
  */
 final class QueueWait {
-    private static final long FIRST_PAUSE = TimeUnit.MILLISECONDS.toNanos(50);
-    private static final long LONGEST_PAUSE = TimeUnit.SECONDS.toNanos(1);
+    private static final long FIRST_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
+    private static final long LONGEST_PAUSE_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     /** Bounds the delay from a lost watch event, whatever the lease and the call timeout. */
-    private static final long LONGEST_CHECK_INTERVAL = TimeUnit.SECONDS.toNanos(5);
+    private static final long LONGEST_CHECK_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(5);
 
-    private final Backoff backoff = new Backoff(FIRST_PAUSE, LONGEST_PAUSE);
+    private final Backoff backoff = new Backoff(FIRST_PAUSE_NANOS, LONGEST_PAUSE_NANOS);
     private @Nullable Deadline outageEnd;
     private final Settings settings;
     private final Requests requests;
@@ -124,10 +124,10 @@ final class QueueWait {
     /** Retries while the key may still exist, which keeps the position. */
     private void retryOrThrow(StoreFailure failure) throws StoreFailure, InterruptedException {
         if (outageEnd == null) {
-            long lease =
+            long leaseNanos =
                     Math.max(settings.budget().toNanos(), entry.state().lease().nanos());
-            outageEnd =
-                    Deadline.after(Math.min(lease, Nanos.of(settings.context().outageTolerance())));
+            outageEnd = Deadline.after(
+                    Math.min(leaseNanos, Nanos.of(settings.context().outageTolerance())));
         }
         if (!failure.isUnavailable() || (outageEnd.isOver() && !patience.isOver())) {
             throw failure;
@@ -146,7 +146,7 @@ final class QueueWait {
 
     private Deadline nextCheck() {
         SharedLease lease = entry.state().lease();
-        long untilKeepAlive = Math.max(FIRST_PAUSE, lease.nanos() / 3 - lease.age(settings.now()));
-        return patience.part(untilKeepAlive).part(settings.budget()).part(LONGEST_CHECK_INTERVAL);
+        long untilKeepAlive = Math.max(FIRST_PAUSE_NANOS, lease.nanos() / 3 - lease.age(settings.now()));
+        return patience.part(untilKeepAlive).part(settings.budget()).part(LONGEST_CHECK_INTERVAL_NANOS);
     }
 }

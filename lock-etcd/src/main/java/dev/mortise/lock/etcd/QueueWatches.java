@@ -29,7 +29,7 @@ final class QueueWatches {
     private static final int KEPT = 16;
 
     /** After this long without a waiter, a watch is closed at its next event. Until that event it costs nothing. */
-    private static final long IDLE = TimeUnit.SECONDS.toNanos(3);
+    private static final long IDLE_NANOS = TimeUnit.SECONDS.toNanos(3);
 
     /** The number of deletions remembered per name. An event can arrive before the response that listed its key. */
     private static final int REMEMBERED = 32;
@@ -106,7 +106,7 @@ final class QueueWatches {
                     from = recent.remove().revision();
                 }
                 waiters.forEach(waiter -> waiter.onDeletion(deleted));
-                if (waiters.isEmpty() && System.nanoTime() - idleFrom > IDLE) {
+                if (waiters.isEmpty() && System.nanoTime() - idleFrom > IDLE_NANOS) {
                     queues.values().remove(this);
                     close();
                 }

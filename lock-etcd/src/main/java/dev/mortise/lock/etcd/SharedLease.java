@@ -28,7 +28,7 @@ final class SharedLease {
     private boolean gone;
 
     SharedLease(Ttl granted, long sent) {
-        id = granted.lease();
+        id = granted.leaseId();
         seconds = granted.seconds();
         since = sent;
         inspected = sent;

@@ -96,7 +96,7 @@ final class StoredLayout implements KeyRange {
 
     /** Whether this is a marker without a lease, which never expires. */
     static boolean isPermanentMarker(Entry entry) {
-        return entry.lease() == 0 && isMarker(entry.key());
+        return entry.leaseId() == 0 && isMarker(entry.key());
     }
 
     /** The claim key that belongs to a marker. */
@@ -105,8 +105,8 @@ final class StoredLayout implements KeyRange {
     }
 
     /** The key that cancels one claim's pending create requests. No lock has an empty name, so it is in no queue. */
-    static String tombstone(String prefix, long lease, long serial) {
-        return prefix + "///" + Long.toHexString(lease) + "-" + serial;
+    static String tombstone(String prefix, long leaseId, long serial) {
+        return prefix + "///" + Long.toHexString(leaseId) + "-" + serial;
     }
 
     /** The key of a name's mark. Like a tombstone, it is in no queue. */

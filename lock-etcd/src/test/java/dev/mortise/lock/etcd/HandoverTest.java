@@ -343,11 +343,11 @@ class HandoverTest extends InterceptedFixture {
     void aPausedHeirWhoseLeaseExpiredGrantsAnother() throws Exception {
         Grant held = heldElsewhere(LONG);
         client.onNextWrite(request -> {
-            long lease = request.getSuccessList().stream()
+            long leaseId = request.getSuccessList().stream()
                     .mapToLong(op -> op.getRequestPut().getLease())
                     .max()
                     .orElseThrow();
-            server.ctl("lease", "revoke", Long.toHexString(lease));
+            server.ctl("lease", "revoke", Long.toHexString(leaseId));
             return client.real.txn(request);
         });
 

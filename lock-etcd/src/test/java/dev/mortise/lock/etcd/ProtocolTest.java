@@ -65,7 +65,7 @@ class ProtocolTest extends InterceptedFixture {
     private void formerLeaderAnswers(int keepAlives) {
         AtomicInteger left = new AtomicInteger(keepAlives);
         client.onKeepAlive =
-                ttl -> left.getAndDecrement() > 0 ? new Ttl(ttl.lease(), ttl.seconds(), ttl.term() - 1) : ttl;
+                ttl -> left.getAndDecrement() > 0 ? new Ttl(ttl.leaseId(), ttl.seconds(), ttl.term() - 1) : ttl;
     }
 
     /** Holds back the next transaction, and returns an action that delivers it. */
@@ -134,7 +134,7 @@ class ProtocolTest extends InterceptedFixture {
     @Test
     void keyWhoseLeaseIsNotFoundIsUnknown() throws Exception {
         Grant held = grant("a");
-        client.onKeepAlive = ttl -> new Ttl(ttl.lease(), 0, ttl.term());
+        client.onKeepAlive = ttl -> new Ttl(ttl.leaseId(), 0, ttl.term());
         assertThatThrownBy(() -> backend.renew(List.of(held))).isInstanceOf(LockStoreException.class);
         server.evict("a");
         assertThat(backend.renew(List.of(held)).ended()).containsExactly(held);

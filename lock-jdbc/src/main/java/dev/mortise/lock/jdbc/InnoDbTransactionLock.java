@@ -1,6 +1,6 @@
 package dev.mortise.lock.jdbc;
 
-import static dev.mortise.lock.jdbc.JdbcTransactionLock.SLICE;
+import static dev.mortise.lock.jdbc.JdbcTransactionLock.SLICE_NANOS;
 import static dev.mortise.lock.jdbc.JdbcTransactionLock.TABLE;
 import static dev.mortise.lock.jdbc.JdbcTransactionLock.execute;
 import static dev.mortise.lock.jdbc.JdbcTransactionLock.explained;
@@ -54,7 +54,7 @@ final class InnoDbTransactionLock {
 
     boolean tryAcquire() throws SQLException, InterruptedException {
         for (boolean again = false; ; again = true) {
-            long seconds = Math.max(0, TimeUnit.NANOSECONDS.toSeconds(Math.min(left(end), SLICE)));
+            long seconds = Math.max(0, TimeUnit.NANOSECONDS.toSeconds(Math.min(left(end), SLICE_NANOS)));
             boolean waited = seconds > 0;
             try {
                 lock(seconds);

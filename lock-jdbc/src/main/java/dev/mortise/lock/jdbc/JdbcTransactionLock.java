@@ -90,7 +90,7 @@ public final class JdbcTransactionLock {
      * How long one statement waits in the database before the caller checks for an interrupt. It should not be shorter,
      * because each new statement joins the end of the queue.
      */
-    static final long SLICE = TimeUnit.SECONDS.toNanos(2);
+    static final long SLICE_NANOS = TimeUnit.SECONDS.toNanos(2);
 
     /** Creates an instance, which works with every supported database. */
     public JdbcTransactionLock() {}
@@ -252,7 +252,7 @@ public final class JdbcTransactionLock {
                 requireCommittedReads(row.getString(3));
                 lockTimeout = row.getString(4);
                 statementTimeout = row.getString(5);
-                slice = Math.max(TimeUnit.NANOSECONDS.toMillis(SLICE), row.getLong(6));
+                slice = Math.max(TimeUnit.NANOSECONDS.toMillis(SLICE_NANOS), row.getLong(6));
                 if (row.getBoolean(7)) {
                     return true;
                 }

@@ -29,7 +29,7 @@ class ClockTest extends EachKindSuite {
         return TestStore.Kind.matching(".*");
     }
 
-    private static final long YEAR = Duration.ofDays(365).toMillis();
+    private static final long YEAR_MILLIS = Duration.ofDays(365).toMillis();
 
     private LockBackend a;
     private LockBackend b;
@@ -47,7 +47,7 @@ class ClockTest extends EachKindSuite {
     @Test
     void backwardStepDoesNotProlongALease() throws Exception {
         Grant grant = granted(a, claim("n", Duration.ofMillis(400)));
-        store.change("UPDATE mortise_lock SET until_ms = until_ms + ?", YEAR);
+        store.change("UPDATE mortise_lock SET until_ms = until_ms + ?", YEAR_MILLIS);
         Duration rest = attempt(b, claim("n")).rest().orElseThrow();
         assertThat(rest).isLessThanOrEqualTo(Duration.ofMillis(401));
         assertThat(left()).isLessThanOrEqualTo(401);
@@ -63,7 +63,7 @@ class ClockTest extends EachKindSuite {
     void setBackUnderALiveHolder() throws Exception {
         // The lease outlasts any pause of this machine between two renewals.
         Grant grant = granted(a, claim("n", Duration.ofSeconds(30)));
-        store.change("UPDATE mortise_lock SET until_ms = until_ms + ?", YEAR);
+        store.change("UPDATE mortise_lock SET until_ms = until_ms + ?", YEAR_MILLIS);
         for (int i = 0; i < 30; i++) {
             assertThat(acquire(b, claim("n"))).isEmpty();
             assertThat(a.renew(List.of(grant)).live()).hasSize(1);
@@ -87,9 +87,10 @@ class ClockTest extends EachKindSuite {
     void setForwardAndBack() throws Exception {
         Grant first = granted(a, claim("n"));
         // Simulate a clock that is a year ahead: the row has long expired, and the next token is a year ahead too.
-        store.change("UPDATE mortise_lock SET until_ms = until_ms - ?", YEAR);
+        store.change("UPDATE mortise_lock SET until_ms = until_ms - ?", YEAR_MILLIS);
         Grant second = granted(b, claim("n"));
-        store.change("UPDATE mortise_lock SET token = token + ?, until_ms = until_ms + ?", YEAR * 1000, YEAR);
+        store.change(
+                "UPDATE mortise_lock SET token = token + ?, until_ms = until_ms + ?", YEAR_MILLIS * 1000, YEAR_MILLIS);
         long ahead = store.number("SELECT token FROM mortise_lock");
         assertThat(second.token()).isGreaterThan(first.token());
         assertThat(a.release(first.claim())).isFalse();

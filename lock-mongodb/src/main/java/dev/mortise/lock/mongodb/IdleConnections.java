@@ -28,7 +28,7 @@ import org.jspecify.annotations.Nullable;
  * it takes the one that was used last, and closes one on which a request times out. Thread-safe.
  */
 final class IdleConnections implements ConnectionPoolListener {
-    private static final long TRUSTED_FOR = MILLISECONDS.toNanos(1500);
+    private static final long TRUSTED_FOR_NANOS = MILLISECONDS.toNanos(1500);
 
     private record Idle(ServerId server, long since) {}
 
@@ -64,7 +64,7 @@ final class IdleConnections implements ConnectionPoolListener {
     private List<Map.Entry<Long, Idle>> doubtful() {
         long now = System.nanoTime();
         if (pooled.values().stream()
-                .anyMatch(each -> each.server().equals(primary) && now - each.since() < TRUSTED_FOR)) {
+                .anyMatch(each -> each.server().equals(primary) && now - each.since() < TRUSTED_FOR_NANOS)) {
             return List.of();
         }
         return pooled.entrySet().stream()

@@ -67,7 +67,7 @@ final class Acquisition {
     private record Reply(@Nullable Grant grant, long rest, long sent) {}
 
     Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
-        long lease = Settings.leaseMillis(claim);
+        long leaseMillis = Settings.leaseMillis(claim);
         StoredLayout keys = settings.keys(claim.name());
         if (Thread.interrupted()) {
             throw new InterruptedException();
@@ -85,8 +85,8 @@ final class Acquisition {
                 boolean wasQueued = queued;
                 queued |= queueEntry != null;
                 // A waiter without a subscription or without time leaves the queue with this request.
-                Reply reply =
-                        tryOnce(claim, keys, lease, queueEntry == null && wasQueued ? "" : queueEntry, wasQueued, end);
+                Reply reply = tryOnce(
+                        claim, keys, leaseMillis, queueEntry == null && wasQueued ? "" : queueEntry, wasQueued, end);
                 Grant grant = reply.grant();
                 if (grant != null) {
                     return Attempt.granted(grant);
@@ -124,7 +124,7 @@ final class Acquisition {
                 requireOpen(keys, claim, queued);
                 if (token > 0) {
                     // A release passed the lock to the last request, so the lease began after that was sent.
-                    return Attempt.granted(claim.granted(Duration.ofMillis(lease), token, reply.sent()));
+                    return Attempt.granted(claim.granted(Duration.ofMillis(leaseMillis), token, reply.sent()));
                 }
             }
         } catch (InterruptedException e) {
@@ -156,14 +156,14 @@ final class Acquisition {
      * @param queued whether the waiter is already queued
      */
     private Reply tryOnce(
-            Claim claim, StoredLayout keys, long lease, @Nullable String queueEntry, boolean queued, Deadline end)
+            Claim claim, StoredLayout keys, long leaseMillis, @Nullable String queueEntry, boolean queued, Deadline end)
             throws InterruptedException {
         String tried = "acquire " + keys;
         long callTimeout = settings.context().callTimeout().toNanos();
         // No request may outlast the patience plus one call timeout.
         Deadline deadline = end.plus(callTimeout).part(callTimeout);
         List<String> scriptKeys = keys.forGrant(claim.owner());
-        List<String> arguments = acquireArguments(claim.owner(), lease, queueEntry);
+        List<String> arguments = acquireArguments(claim.owner(), leaseMillis, queueEntry);
         try {
             Response response = settings.replicas() == 0
                     ? pipelines.run(settings.slot(keys), deadline, Script.ACQUIRE, scriptKeys, arguments)
@@ -182,7 +182,9 @@ final class Acquisition {
                     ? new Reply(null, rest, response.sent())
                     : new Reply(
                             claim.granted(
-                                    Duration.ofMillis(lease), Replies.token(response.value(), tried), response.sent()),
+                                    Duration.ofMillis(leaseMillis),
+                                    Replies.token(response.value(), tried),
+                                    response.sent()),
                             0,
                             response.sent());
             if (Thread.interrupted()) {
@@ -216,7 +218,7 @@ final class Acquisition {
                 || next.lease().compareTo(Settings.LONGEST_LEASE) > 0) {
             return release.release(claim);
         }
-        long lease = Settings.leaseMillis(next);
+        long leaseMillis = Settings.leaseMillis(next);
         AtomicBoolean once = new AtomicBoolean();
         return release.onReply(
                 keys,
@@ -232,7 +234,7 @@ final class Acquisition {
                                             release.request(keys, claim.owner()),
                                             Script.ACQUIRE.run(
                                                     keys.forGrant(next.owner()),
-                                                    acquireArguments(next.owner(), lease, null))));
+                                                    acquireArguments(next.owner(), leaseMillis, null))));
                             // Handle the acquire first, so that a failed release cannot hide a grant.
                             if (both.get(1) instanceof Long && both.get(0) instanceof Long given && given < 0) {
                                 // Other clients wait, so the local waiter must join their queue itself.
@@ -242,7 +244,7 @@ final class Acquisition {
                                 passed.accept(Attempt.held(PAUSE, Duration.ofMillis(rest)));
                             } else if (both.get(1) instanceof byte[] token) {
                                 passed.accept(Attempt.granted(next.granted(
-                                        Duration.ofMillis(lease), Long.parseLong(Replies.text(token)), since)));
+                                        Duration.ofMillis(leaseMillis), Long.parseLong(Replies.text(token)), since)));
                             } else if (both.get(1) instanceof JedisDataException e
                                     && Failures.errorReply(e).mayHaveTakenEffect()) {
                                 release.send(connection, wait, keys, next.owner());
@@ -262,7 +264,7 @@ final class Acquisition {
         if (!held.name().equals(heir.name())) {
             throw new IllegalArgumentException("heir must have the same lock name: " + heir + ", not " + held.claim());
         }
-        long lease = Settings.leaseMillis(heir);
+        long leaseMillis = Settings.leaseMillis(heir);
         StoredLayout keys = settings.keys(heir.name());
         String tried = "adopt " + keys;
         return connections.callUninterruptibly(settings.store(), tried, settings.slot(keys), (connection, wait) -> {
@@ -275,14 +277,14 @@ final class Acquisition {
                             held.owner(),
                             String.valueOf(held.token()),
                             heir.owner(),
-                            String.valueOf(lease),
+                            String.valueOf(leaseMillis),
                             keys.channel()));
             if (response instanceof List<?> list
                     && list.size() == 1
                     && Replies.text(list.get(0)).equals("none")) {
                 return Optional.<Grant>empty();
             }
-            Grant grant = heir.granted(Duration.ofMillis(lease), Replies.token(response, tried), since);
+            Grant grant = heir.granted(Duration.ofMillis(leaseMillis), Replies.token(response, tried), since);
             replication.require(connection, wait, keys, heir, "the hand-over");
             return Optional.of(grant);
         });
@@ -293,11 +295,11 @@ final class Acquisition {
      *
      * @param queueEntry the queue entry, as for {@link #tryOnce}
      */
-    private List<String> acquireArguments(String owner, long lease, @Nullable String queueEntry) {
+    private List<String> acquireArguments(String owner, long leaseMillis, @Nullable String queueEntry) {
         List<String> arguments = new ArrayList<>(5);
         arguments.add(owner);
-        arguments.add(String.valueOf(lease));
-        arguments.add(String.valueOf(lease + 1));
+        arguments.add(String.valueOf(leaseMillis));
+        arguments.add(String.valueOf(leaseMillis + 1));
         if (queueEntry != null) {
             arguments.add(queueEntry);
             if (settings.replicas() == 0 && !settings.slotted()) {

@@ -9,10 +9,10 @@ import java.util.concurrent.TimeUnit;
 /** Remembers the names that other clients wait for, so that this client does not starve them. Thread-safe. */
 final class Contention {
     /** The head start that other clients get after a release, in nanoseconds: about one round trip. */
-    private static final long HEAD_START = TimeUnit.MILLISECONDS.toNanos(1);
+    private static final long HEAD_START_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
 
     /** How long a release's report of other waiters stays valid. */
-    private static final long REPORT_LIFETIME = TimeUnit.SECONDS.toNanos(3);
+    private static final long REPORT_LIFETIME_NANOS = TimeUnit.SECONDS.toNanos(3);
 
     /** The end of the head start, by channel. */
     private final Map<String, Long> headStartUntil = new ConcurrentHashMap<>();
@@ -46,12 +46,12 @@ final class Contention {
                 if (headStartUntil.size() > 64) {
                     headStartUntil.values().removeIf(until -> until - now < 0);
                 }
-                headStartUntil.put(keys.channel(), now + HEAD_START);
+                headStartUntil.put(keys.channel(), now + HEAD_START_NANOS);
             }
             if (othersWaitUntil.size() > 64) {
                 othersWaitUntil.values().removeIf(until -> until - now < 0);
             }
-            othersWaitUntil.put(keys.channel(), now + REPORT_LIFETIME);
+            othersWaitUntil.put(keys.channel(), now + REPORT_LIFETIME_NANOS);
         } else if (!othersWaitUntil.isEmpty()) {
             othersWaitUntil.remove(keys.channel());
         }

@@ -23,7 +23,7 @@ final class Release {
     private static final Logger LOG = System.getLogger(Release.class.getName());
 
     /** The longest assumed network delay of a request, in nanoseconds. A released key lasts equally long. */
-    private static final long MAX_NETWORK_DELAY = TimeUnit.MINUTES.toNanos(10);
+    private static final long MAX_NETWORK_DELAY_NANOS = TimeUnit.MINUTES.toNanos(10);
 
     private final AtomicBoolean warnedOfPublishFailure = new AtomicBoolean();
 
@@ -107,7 +107,7 @@ final class Release {
         if (unanswered.size() > 64) {
             unanswered.values().removeIf(until -> until - now < 0);
         }
-        unanswered.put(owner, now + MAX_NETWORK_DELAY);
+        unanswered.put(owner, now + MAX_NETWORK_DELAY_NANOS);
     }
 
     /** Builds the release as one command of a pipeline. */

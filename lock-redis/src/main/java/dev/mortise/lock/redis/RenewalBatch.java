@@ -128,7 +128,7 @@ final class RenewalBatch {
             TimedConnection connection, Deadline wait, List<Request> group, Results results) {
         long since = settings.context().nanoTime();
         List<Object> replies = send(connection, wait, group);
-        boolean durable = replies.stream().anyMatch(reply -> reply instanceof Long lease && lease > 0)
+        boolean durable = replies.stream().anyMatch(reply -> reply instanceof Long leaseMillis && leaseMillis > 0)
                 && replication.acknowledged(connection, wait);
         Map<Redirect, List<Request>> redirected = new LinkedHashMap<>();
         JedisDataException error = null;
@@ -143,12 +143,12 @@ final class RenewalBatch {
                 error = error != null && Failures.isDemoted(error) ? error : e;
             } else {
                 responded = true;
-                long lease = (Long) reply;
+                long leaseMillis = (Long) reply;
                 Grant grant = group.get(i).grant();
-                if (lease == 0) {
+                if (leaseMillis == 0) {
                     results.ended(grant);
-                } else if (lease > 0 && durable) {
-                    results.live(grant, grant.renewed(Duration.ofMillis(lease), since));
+                } else if (leaseMillis > 0 && durable) {
+                    results.live(grant, grant.renewed(Duration.ofMillis(leaseMillis), since));
                 }
             }
         }

@@ -43,8 +43,8 @@ class AttackTest {
     private volatile boolean finished;
 
     private static long deadline(Grant grant) {
-        long lease = grant.lease().toNanos();
-        return grant.since() + lease - (lease / 100 + 2_000_000);
+        long leaseNanos = grant.lease().toNanos();
+        return grant.since() + leaseNanos - (leaseNanos / 100 + 2_000_000);
     }
 
     /** Runs one client thread until the test ends. */

@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class CheckedTransport implements Transport {
     /** How long a check's result is reused, so that an unsuitable server is not checked on every request. */
-    private static final long RECHECK = TimeUnit.SECONDS.toNanos(1);
+    private static final long RECHECK_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     private static final String CALL = "check";
 
@@ -58,7 +58,7 @@ final class CheckedTransport implements Transport {
     private CompletableFuture<?> check(String run) {
         CompletableFuture<Boolean> result = new CompletableFuture<>();
         synchronized (this) {
-            if (check != null && run.equals(checkedRun) && System.nanoTime() - checkedAt < RECHECK) {
+            if (check != null && run.equals(checkedRun) && System.nanoTime() - checkedAt < RECHECK_NANOS) {
                 return check;
             }
             check = result;

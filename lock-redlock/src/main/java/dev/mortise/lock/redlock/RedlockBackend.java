@@ -147,7 +147,7 @@ final class RedlockBackend implements LockBackend {
     @Override
     public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
         String tried = "acquire " + Claim.printable(claim.name());
-        long lease = leaseMillis(claim);
+        long leaseMillis = leaseMillis(claim);
         requireOpen(tried);
         if (Thread.interrupted()) {
             throw new InterruptedException();
@@ -160,18 +160,18 @@ final class RedlockBackend implements LockBackend {
         }
         try {
             requireOpen(tried);
-            return acquire(tried, claim, lease, resends);
+            return acquire(tried, claim, leaseMillis, resends);
         } finally {
             acquires.leave();
         }
     }
 
-    private Attempt acquire(String tried, Claim claim, long lease, Resends resends) throws InterruptedException {
+    private Attempt acquire(String tried, Claim claim, long leaseMillis, Resends resends) throws InterruptedException {
         long start = context.nanoTime();
         Outcome outcome = null;
         while (outcome == null) {
             try {
-                outcome = attempt(tried, claim, lease, resends.limit());
+                outcome = attempt(tried, claim, leaseMillis, resends.limit());
             } catch (LockStoreException e) {
                 resends.retryOrThrow(e, closed);
             }
@@ -180,15 +180,15 @@ final class RedlockBackend implements LockBackend {
         long before = roundTrip;
         roundTrip = before + (Math.min(context.nanoTime() - start, nanos(LONGEST_PAUSE)) - before) / 8;
         if (outcome instanceof Outcome.Granted granted) {
-            return Attempt.granted(claim.granted(Duration.ofMillis(lease), granted.token(), granted.since()));
+            return Attempt.granted(claim.granted(Duration.ofMillis(leaseMillis), granted.token(), granted.since()));
         }
         long rest = ((Outcome.Held) outcome).restMillis();
         return rest < 0 ? Attempt.held(pause()) : Attempt.held(pause(), Duration.ofMillis(rest));
     }
 
     /** A repeated attempt finds the keys of an earlier one, and gets the same token. */
-    private Outcome attempt(String tried, Claim claim, long lease, Deadline limit) throws InterruptedException {
-        Acquisition acquisition = protocol.acquire(claim.name(), claim.owner(), lease, limit.left() / 2);
+    private Outcome attempt(String tried, Claim claim, long leaseMillis, Deadline limit) throws InterruptedException {
+        Acquisition acquisition = protocol.acquire(claim.name(), claim.owner(), leaseMillis, limit.left() / 2);
         try {
             return acquisition.outcome().get(limit.left(), TimeUnit.NANOSECONDS);
         } catch (InterruptedException e) {
@@ -241,9 +241,9 @@ final class RedlockBackend implements LockBackend {
         long[] deadlines = new long[asked.size()];
         for (int i = 0; i < deadlines.length; i++) {
             Grant grant = asked.get(i);
-            long lease = grant.lease().toMillis();
-            kept.add(new Kept(grant.name(), grant.owner(), grant.token(), lease));
-            deadlines[i] = grant.since() + lease * 1_000_000 - Quorum.margin(lease);
+            long leaseMillis = grant.lease().toMillis();
+            kept.add(new Kept(grant.name(), grant.owner(), grant.token(), leaseMillis));
+            deadlines[i] = grant.since() + leaseMillis * 1_000_000 - Quorum.margin(leaseMillis);
         }
         RenewalBatch.Result renewal =
                 call(tried, new Resends(context, protocol.terms()), () -> protocol.renew(kept, deadlines));

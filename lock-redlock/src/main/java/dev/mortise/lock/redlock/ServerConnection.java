@@ -49,11 +49,11 @@ final class ServerConnection implements Transport {
 
     private static final String CLOSED = "this client was closed";
 
-    private static final long FIRST_BACK_OFF = TimeUnit.MILLISECONDS.toNanos(50);
-    private static final long LONGEST_BACK_OFF = TimeUnit.SECONDS.toNanos(1);
+    private static final long FIRST_BACK_OFF_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
+    private static final long LONGEST_BACK_OFF_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     /** The least time allowed for the first connection, because the JVM may have to load a thousand classes. */
-    private static final long FIRST_CONNECTION = TimeUnit.SECONDS.toNanos(5);
+    private static final long FIRST_CONNECTION_NANOS = TimeUnit.SECONDS.toNanos(5);
 
     private final String name;
     private final RedisClientConfig config;
@@ -69,7 +69,7 @@ final class ServerConnection implements Transport {
     private boolean opening;
     private volatile boolean connected;
     private final Queue<Queued> queue = new ArrayDeque<>();
-    private final Backoff backoff = new Backoff(FIRST_BACK_OFF, LONGEST_BACK_OFF);
+    private final Backoff backoff = new Backoff(FIRST_BACK_OFF_NANOS, LONGEST_BACK_OFF_NANOS);
     private long retryAt = System.nanoTime();
     private String failure = "not connected";
     private boolean closed;
@@ -198,7 +198,7 @@ final class ServerConnection implements Transport {
 
     private void connect() {
         AtomicBoolean over = new AtomicBoolean();
-        long nanos = connected ? 2 * timeout : Math.max(2 * timeout, FIRST_CONNECTION);
+        long nanos = connected ? 2 * timeout : Math.max(2 * timeout, FIRST_CONNECTION_NANOS);
         Timeout limit;
         try {
             limit = timer.newTimeout(

@@ -37,7 +37,7 @@ class ModelTest {
     private static final int CALLS = Integer.getInteger("mortise.redlock.model", 2000);
     private static final Terms TERMS = new Terms(20_000, 600_000);
     private static final Terms OTHERS = new Terms(20_001, 600_000);
-    private static final long DAY = 86_400_000_000L;
+    private static final long DAY_MICROS = 86_400_000_000L;
 
     /** How far two clock readings may differ. The leases are longer, so that none ends during the test. */
     private static final long TOLERANCE_MILLIS = 60_000;
@@ -81,7 +81,8 @@ class ModelTest {
     void modelRespondsAsTheScriptsDo() throws Exception {
         SplittableRandom random = new SplittableRandom(4);
         RedisNode real = new RedisNode(new PlainTransport(), new RedisNode.Twins());
-        ModelServer model = new ModelServer("run0", () -> System.currentTimeMillis() * 1000, DAY / 1000, Mutant.NONE);
+        ModelServer model =
+                new ModelServer("run0", () -> System.currentTimeMillis() * 1000, DAY_MICROS / 1000, Mutant.NONE);
         // Maps each real loss id to the model's, because their texts differ.
         Map<String, String> lossIds = new TreeMap<>();
         Map<String, Integer> outcomes = new TreeMap<>();
@@ -99,8 +100,8 @@ class ModelTest {
             switch (random.nextInt(17)) {
                 case 0, 1, 2, 3, 4 -> {
                     token = switch (random.nextInt(12)) {
-                        case 0 -> base + DAY + DAY / 2;
-                        case 1 -> base - DAY;
+                        case 0 -> base + DAY_MICROS + DAY_MICROS / 2;
+                        case 1 -> base - DAY_MICROS;
                         case 2 -> TokenSource.TOKENS_END + random.nextInt(3);
                         default -> token;
                     };
@@ -110,7 +111,7 @@ class ModelTest {
                             token,
                             random.nextInt(20) == 0 ? 600_001 : 300_000 + random.nextInt(300_000),
                             random.nextInt(3) == 0,
-                            random.nextBoolean() ? DAY : 2 * DAY,
+                            random.nextBoolean() ? DAY_MICROS : 2 * DAY_MICROS,
                             random.nextInt(20) == 0 ? OTHERS : TERMS);
                     Vote its = get(real.propose(proposal));
                     Vote ours = model.propose(call, proposal);
@@ -141,8 +142,8 @@ class ModelTest {
                                 300_000));
                     }
                     int step = random.nextInt(4);
-                    TokenSource.Choice ballot =
-                            new TokenSource.Choice(random.nextInt(12) == 0 ? base + 3 * DAY : token + i, DAY);
+                    TokenSource.Choice ballot = new TokenSource.Choice(
+                            random.nextInt(12) == 0 ? base + 3 * DAY_MICROS : token + i, DAY_MICROS);
                     Renewed its = get(step < 2 ? real.renew(kept) : real.regain(kept, ballot, step == 3));
                     Renewed ours = step < 2 ? model.renew(call, kept) : model.regain(call, kept, ballot, step == 3);
                     description = "renew or regain " + step + kept + ": " + its + ", the model " + ours;

@@ -88,7 +88,7 @@ class RegainTest {
             Hold hold = everywhere();
             three.servers.get(i % 3).ask("DEL", Deployment.lockKey("x"));
             assertThat(holds.renew(client, hold)).isTrue();
-            long at = System.nanoTime() + Regain.DELAY + i * 300_000L;
+            long at = System.nanoTime() + Regain.DELAY_NANOS + i * 300_000L;
             while (System.nanoTime() - at < 0) {
                 Thread.onSpinWait();
             }

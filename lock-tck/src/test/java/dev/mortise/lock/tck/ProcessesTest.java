@@ -218,14 +218,15 @@ class ProcessesTest {
             for (List<Fault> faults : List.of(
                     List.of(Fault.DATA_LOST), List.of(Fault.CLOCK_BACK), List.of(Fault.DATA_LOST, Fault.CLOCK_BACK))) {
                 History history = new History();
-                long lease = LEASE.toNanos();
+                long leaseNanos = LEASE.toNanos();
                 history.add(Event.of(0, 1, "a", Event.Op.ACQUIRE, Event.Outcome.DONE, 0, 1)
-                        .granted(9, 0, lease));
+                        .granted(9, 0, leaseNanos));
                 for (Fault fault : faults) {
                     history.add(Event.of(-1, -1, Step.word(fault), Event.Op.FAULT, Event.Outcome.DONE, 2, 3));
                 }
-                history.add(Event.of(1, 2, "a", Event.Op.ACQUIRE, Event.Outcome.DONE, 3 * lease, 3 * lease + 1)
-                        .granted(8, 3 * lease, lease));
+                history.add(
+                        Event.of(1, 2, "a", Event.Op.ACQUIRE, Event.Outcome.DONE, 3 * leaseNanos, 3 * leaseNanos + 1)
+                                .granted(8, 3 * leaseNanos, leaseNanos));
                 assertThat(schedules
                                 .judge(new Scenario("tokens", List.of()), history)
                                 .breaks(Rule.R6_3))

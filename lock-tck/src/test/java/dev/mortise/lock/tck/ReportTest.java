@@ -112,7 +112,7 @@ class ReportTest {
     private static History manyCalls() {
         History history = new History();
         long ms = 1_000_000;
-        long lease = 1200 * ms;
+        long leaseNanos = 1200 * ms;
         history.add(Event.of(-1, -1, "server-killed", Op.FAULT, Outcome.DONE, 900 * ms, 2100 * ms));
         history.add(Event.of(1, -1, "", Op.STOP, Outcome.DONE, 300 * ms, 700 * ms));
         history.add(Event.of(2, -1, "", Op.KILL, Outcome.DONE, 2500 * ms, 2501 * ms));
@@ -121,7 +121,7 @@ class ReportTest {
             int client = attempt % 3;
             Outcome outcome = attempt % 5 == 4 ? Outcome.UNKNOWN : attempt % 7 == 6 ? Outcome.REFUSED : Outcome.DONE;
             history.add(Event.of(client, attempt, HOSTILE_TEXT, Op.ACQUIRE, outcome, at, at + ms)
-                    .granted(outcome == Outcome.DONE ? attempt + 1 : 0, at, lease));
+                    .granted(outcome == Outcome.DONE ? attempt + 1 : 0, at, leaseNanos));
             for (int i = 1; outcome == Outcome.DONE && i < 6; i++) {
                 history.add(Event.of(
                                 client,
@@ -131,7 +131,7 @@ class ReportTest {
                                 Outcome.DONE,
                                 at + 20L * i * ms,
                                 at + 21L * i * ms)
-                        .granted(attempt + 1, at + 20L * i * ms, lease));
+                        .granted(attempt + 1, at + 20L * i * ms, leaseNanos));
             }
             Op end = attempt % 4 == 3 ? Op.LOST : Op.RELEASE;
             history.add(Event.of(client, attempt, HOSTILE_TEXT, end, Outcome.DONE, at + 150 * ms, at + 151 * ms));

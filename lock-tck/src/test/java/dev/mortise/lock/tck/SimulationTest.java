@@ -58,7 +58,7 @@ class SimulationTest extends VirtualTimeProperty {
             WrongClient.BELIEVES_IN_MORE,
                     Scenario.parse("paused past the lease", "acquire 1 a; acquire 0 a 1200; stop 1 1200"));
 
-    private static final long LEASE = 1_000_000_000;
+    private static final long LEASE_NANOS = 1_000_000_000;
 
     private static final WrongTable<WrongClient> TABLE = new WrongTable<>("wrong-clients.md");
 
@@ -89,7 +89,7 @@ class SimulationTest extends VirtualTimeProperty {
         Map<String, Resource> resources = new HashMap<>();
         for (Step step : scenario.steps()) {
             String name = String.valueOf((char) ('a' + step.name()));
-            long part = LEASE / 1000 * step.amount();
+            long part = LEASE_NANOS / 1000 * step.amount();
             switch (step.kind()) {
                 case ACQUIRE -> world.acquire(step.client(), name, part);
                 case RELEASE -> world.release(step.client(), name);
@@ -122,7 +122,8 @@ class SimulationTest extends VirtualTimeProperty {
             }
         }
         List<String> broken = new ArrayList<>(world.quiesce());
-        for (Finding finding : Checker.check(history, lease -> lease, false).findings()) {
+        for (Finding finding :
+                Checker.check(history, leaseNanos -> leaseNanos, false).findings()) {
             broken.add(finding.rule().number() + " " + finding.what());
         }
         return new Played(broken, world.reached());

@@ -36,7 +36,7 @@ import org.jspecify.annotations.Nullable;
  * virtual time, with at most one deliberate bug.
  */
 final class SketchStore implements Store, Faults {
-    private static final long ONE_WAY = 1_000_000;
+    private static final long ONE_WAY_NANOS = 1_000_000;
 
     private final Clock clock;
     private final Wrong wrong;
@@ -69,20 +69,20 @@ final class SketchStore implements Store, Faults {
         final String owner;
         final int client;
         long token;
-        long lease;
+        long leaseNanos;
         long end;
         String formerOwner = "";
         long freeAt = Long.MAX_VALUE;
 
-        Row(String key, String owner, int client, long lease) {
+        Row(String key, String owner, int client, long leaseNanos) {
             this.key = key;
             this.owner = owner;
             this.client = client;
-            this.lease = lease;
+            this.leaseNanos = leaseNanos;
         }
 
         Row copy() {
-            Row copy = new Row(key, owner, client, lease);
+            Row copy = new Row(key, owner, client, leaseNanos);
             copy.token = token;
             copy.end = end;
             copy.formerOwner = formerOwner;
@@ -254,9 +254,9 @@ final class SketchStore implements Store, Faults {
     }
 
     private void start(Row row) {
-        long kept = is(Wrong.ENDS_EARLY) ? row.lease / 2 : row.lease + lag;
+        long kept = is(Wrong.ENDS_EARLY) ? row.leaseNanos / 2 : row.leaseNanos + lag;
         if (is(Wrong.ENDS_TWICE_AS_LATE)) {
-            kept = 2 * row.lease;
+            kept = 2 * row.leaseNanos;
         }
         row.end = (arrival == 0 ? now() : arrival) + kept;
         if (row.token == 0) {
@@ -321,7 +321,7 @@ final class SketchStore implements Store, Faults {
         /** Simulates one round trip. */
         private <T, E extends Exception> T call(Collection<String> names, Request<T, E> request) throws E {
             if (clock instanceof VirtualClock virtual) {
-                virtual.pass(ONE_WAY);
+                virtual.pass(ONE_WAY_NANOS);
             }
             if (allClosed || isClosed) {
                 throw new LockStoreException("sketch", "a call", "open another", false, null);
@@ -354,7 +354,7 @@ final class SketchStore implements Store, Faults {
 
         private void deliverResponse(int sentOver) {
             if (clock instanceof VirtualClock virtual) {
-                virtual.pass(ONE_WAY + delay);
+                virtual.pass(ONE_WAY_NANOS + delay);
             } else if (delay > 0) {
                 LockSupport.parkNanos(delay);
             }
@@ -523,7 +523,7 @@ final class SketchStore implements Store, Faults {
         private Row queue(Claim claim) {
             Row waiting = new Row(
                     key(claim.name()), claim.owner(), number, claim.lease().toNanos());
-            waiting.end = clock.now() + waiting.lease;
+            waiting.end = clock.now() + waiting.leaseNanos;
             queues.computeIfAbsent(waiting.key, k -> new ArrayList<>()).add(waiting);
             return waiting;
         }
@@ -541,7 +541,7 @@ final class SketchStore implements Store, Faults {
             int connected = servers.connections();
             while (ever || until - clock.now() > 0) {
                 if (!is(Wrong.WAKE_UP_LOST) && live(waiting.key) == waiting) {
-                    if (is(Wrong.QUEUE_TAKEN_FOR_GRANT) && clock.now() - queued > waiting.lease) {
+                    if (is(Wrong.QUEUE_TAKEN_FOR_GRANT) && clock.now() - queued > waiting.leaseNanos) {
                         // The queue entry's own lease has expired.
                         rows.remove(waiting.key, waiting);
                         return Attempt.granted(claim.granted(claim.lease(), waiting.token, clock.now()));

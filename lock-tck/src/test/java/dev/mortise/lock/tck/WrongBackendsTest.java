@@ -70,7 +70,7 @@ class WrongBackendsTest {
     }
 
     private static Verdict check(History history) {
-        return Checker.check(history, lease -> lease + LAG.toNanos(), false);
+        return Checker.check(history, leaseNanos -> leaseNanos + LAG.toNanos(), false);
     }
 
     private static History play(Wrong wrong, boolean judgesAtArrival, Scenario scenario) {

@@ -31,26 +31,26 @@ final class Acquisition {
     }
 
     Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
-        long lease = settings.lease(claim);
+        long leaseNanos = settings.leaseNanos(claim);
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
         ClaimState state = claims.beginAcquire(claim);
         boolean succeeded = false;
         try {
-            Attempt attempt = run(state, lease, Deadline.after(patience));
+            Attempt attempt = run(state, leaseNanos, Deadline.after(patience));
             succeeded = true;
             return attempt;
         } catch (StoreFailure e) {
             throw settings.failed("acquire", claim.name(), e);
         } finally {
-            claims.endAcquire(state, lease, succeeded);
+            claims.endAcquire(state, leaseNanos, succeeded);
         }
     }
 
-    private Attempt run(ClaimState state, long lease, Deadline end) throws StoreFailure, InterruptedException {
+    private Attempt run(ClaimState state, long leaseNanos, Deadline end) throws StoreFailure, InterruptedException {
         Deadline limit = Deadline.after(settings.callTimeout());
-        QueueEntry entry = new QueueEntry(settings, sessions, containers, state, lease, limit);
+        QueueEntry entry = new QueueEntry(settings, sessions, containers, state, leaseNanos, limit);
         QueueWait wait = new QueueWait(settings, sessions, claims, release, entry, end, limit);
         boolean withdraw = true;
         try {

@@ -42,9 +42,9 @@ final class Claims {
     }
 
     /** Ends an acquire. A node that a failed acquire leaves behind is deleted within one lease. */
-    void endAcquire(ClaimState state, long lease, boolean succeeded) {
+    void endAcquire(ClaimState state, long leaseNanos, boolean succeeded) {
         synchronized (state) {
-            state.endAcquire(succeeded, settings.context().nanoTime() + lease);
+            state.endAcquire(succeeded, settings.context().nanoTime() + leaseNanos);
             if (state.session() == null || entries.get(state.claim().owner()) != state) {
                 drop(state);
             }

@@ -65,8 +65,8 @@ final class Listing {
     /** Describes the holder of a claim's node. */
     static Holder holder(String node, Stat stat, String data) {
         String owner = StoredLayout.owner(node);
-        long lease = data.matches("\\d{1,12}") ? Long.parseLong(data) : 0;
-        return Holder.of(owner == null ? node : owner, stat.getCzxid(), Duration.ofMillis(lease));
+        long leaseMillis = data.matches("\\d{1,12}") ? Long.parseLong(data) : 0;
+        return Holder.of(owner == null ? node : owner, stat.getCzxid(), Duration.ofMillis(leaseMillis));
     }
 
     private List<String> names(String prefix) throws StoreFailure, InterruptedException {

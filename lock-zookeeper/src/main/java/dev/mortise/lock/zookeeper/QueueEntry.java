@@ -26,16 +26,21 @@ final class QueueEntry {
     private final Sessions sessions;
     private final Containers containers;
     private final ClaimState state;
-    private final long lease;
+    private final long leaseNanos;
     private final Deadline limit;
 
     QueueEntry(
-            Settings settings, Sessions sessions, Containers containers, ClaimState state, long lease, Deadline limit) {
+            Settings settings,
+            Sessions sessions,
+            Containers containers,
+            ClaimState state,
+            long leaseNanos,
+            Deadline limit) {
         this.settings = settings;
         this.sessions = sessions;
         this.containers = containers;
         this.state = state;
-        this.lease = lease;
+        this.leaseNanos = leaseNanos;
         this.limit = limit;
     }
 
@@ -48,7 +53,7 @@ final class QueueEntry {
     }
 
     boolean join(Deadline until) throws StoreFailure, InterruptedException {
-        Session session = sessions.sessionFor(lease, state.pathBytes(), until);
+        Session session = sessions.sessionFor(leaseNanos, state.pathBytes(), until);
         CompletableFuture<Reply> create;
         CompletableFuture<Reply> list = null;
         synchronized (state) {
@@ -195,7 +200,7 @@ final class QueueEntry {
 
     /** Whether the session, and so the node, is certain to last for most of a lease. */
     boolean isProven(Session session) {
-        return session.proof().end() - settings.context().nanoTime() > session.grantedLease() / 4 * 3;
+        return session.proof().end() - settings.context().nanoTime() > session.grantedLeaseNanos() / 4 * 3;
     }
 
     /** The watches have shown that this node is first, so the queue need not be read. */
@@ -205,7 +210,7 @@ final class QueueEntry {
     }
 
     Grant granted(Session session) throws StoreFailure {
-        long length = session.grantedLease();
+        long length = session.grantedLeaseNanos();
         long since = session.proof().promise(sent, length);
         return state.grant(since, length);
     }

@@ -29,7 +29,7 @@ final class QueueWait {
     private static final Duration PAUSE = Duration.ofMillis(50);
 
     /** Bounds the delay from a lost watch event or a dead connection. */
-    private static final long CHECK_INTERVAL = TimeUnit.SECONDS.toNanos(2);
+    private static final long CHECK_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(2);
 
     private final ClaimState state;
 
@@ -120,7 +120,7 @@ final class QueueWait {
     private boolean awaitPredecessors(Session session, Predecessors ahead) throws StoreFailure, InterruptedException {
         boolean watched = false;
         long connection = session.state().connection();
-        Deadline nextCheck = Deadline.after(CHECK_INTERVAL);
+        Deadline nextCheck = Deadline.after(CHECK_INTERVAL_NANOS);
         try {
             while (true) {
                 sessions.requireOpen();
@@ -151,18 +151,20 @@ final class QueueWait {
                     ahead.setUncertain();
                     return true;
                 }
-                if (settings.context().nanoTime() - session.proof().end() > session.grantedLease()
+                if (settings.context().nanoTime() - session.proof().end() > session.grantedLeaseNanos()
                         && settings.context().nanoTime() - session.state().lastResponse() > settings.callTimeout()) {
                     throw Failures.noResponse("no response for longer than the session timeout");
                 }
                 if (nextCheck.isOver()) {
-                    nextCheck = Deadline.after(CHECK_INTERVAL);
+                    nextCheck = Deadline.after(CHECK_INTERVAL_NANOS);
                     check(session, ahead);
                 }
                 try {
                     // Wake up regularly to check the session.
                     ahead.ready.get(
-                            Math.min(left, Math.max(50_000_000, Math.min(1_000_000_000, session.grantedLease() / 4))),
+                            Math.min(
+                                    left,
+                                    Math.max(50_000_000, Math.min(1_000_000_000, session.grantedLeaseNanos() / 4))),
                             TimeUnit.NANOSECONDS);
                     return true;
                 } catch (TimeoutException e) {

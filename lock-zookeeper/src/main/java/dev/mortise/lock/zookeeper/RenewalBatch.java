@@ -168,7 +168,7 @@ final class RenewalBatch {
 
         private void collectResults(Reply write, Deadline limit, List<Grant> live, List<Grant> ended)
                 throws InterruptedException {
-            long length = session.grantedLease();
+            long length = session.grantedLeaseNanos();
             long since = session.proof().promise(write.sent(), length);
             for (int i = 0; i < grants.size(); i++) {
                 ClaimState state = states.get(i);

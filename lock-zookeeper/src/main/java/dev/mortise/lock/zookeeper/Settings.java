@@ -25,7 +25,7 @@ record Settings(String store, StoredLayout paths, BackendContext context, long s
     }
 
     /** The lease in nanoseconds, rounded up to milliseconds and raised to the shortest session. */
-    long lease(Claim claim) {
+    long leaseNanos(Claim claim) {
         if (claim.lease().compareTo(LONGEST_LEASE) > 0) {
             throw new IllegalArgumentException("lease is longer than " + LONGEST_LEASE + ": " + claim.lease());
         }

@@ -53,8 +53,8 @@ final class HazelcastBackend implements LockBackend {
             .build();
 
     private static final Duration PAUSE = Duration.ofMillis(20);
-    private static final long POLL_INTERVAL = TimeUnit.SECONDS.toNanos(1);
-    private static final long RECONNECT = TimeUnit.MILLISECONDS.toNanos(10);
+    private static final long POLL_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(1);
+    private static final long RECONNECT_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
 
     /** The timeout of the first call, which may have to wait for new connections and members that are starting. */
     private static final Duration OPEN = Duration.ofSeconds(10);
@@ -134,7 +134,7 @@ final class HazelcastBackend implements LockBackend {
                 if (left <= 0) {
                     return Attempt.held(PAUSE, Duration.ofNanos(rest));
                 }
-                long pause = Math.min(left, Math.min(rest + PAUSE.toNanos(), POLL_INTERVAL));
+                long pause = Math.min(left, Math.min(rest + PAUSE.toNanos(), POLL_INTERVAL_NANOS));
                 boolean told = freed.tryAcquire(pause, TimeUnit.NANOSECONDS);
                 if (closed) {
                     throw gone("acquire " + claim);
@@ -330,11 +330,11 @@ final class HazelcastBackend implements LockBackend {
                 } catch (ExecutionException e) {
                     Throwable cause = e.getCause();
                     boolean offline = cause instanceof HazelcastClientOfflineException;
-                    if (!offline || closed || deadline - System.nanoTime() <= RECONNECT) {
+                    if (!offline || closed || deadline - System.nanoTime() <= RECONNECT_NANOS) {
                         throw failed(cause);
                     }
                 }
-                TimeUnit.NANOSECONDS.sleep(RECONNECT);
+                TimeUnit.NANOSECONDS.sleep(RECONNECT_NANOS);
                 sent = send(name, step);
             }
         }

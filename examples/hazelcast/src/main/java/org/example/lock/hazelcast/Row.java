@@ -32,8 +32,8 @@ record Row(String owner, long token, long end) implements Serializable {
     }
 
     /** Creates a row whose lease starts now. */
-    static Row from(String owner, long token, long lease) {
-        return new Row(owner, token, System.nanoTime() + lease);
+    static Row from(String owner, long token, long leaseNanos) {
+        return new Row(owner, token, System.nanoTime() + leaseNanos);
     }
 
     @Serial

@@ -88,8 +88,8 @@ final class Adoption {
         if (rest == Nanos.FOREVER) {
             return options.lease();
         }
-        long lease = Math.max(Nanos.of(ticket.lease()), Nanos.of(options.lease()));
-        return context.fitLease(Duration.ofNanos(Math.min(rest, lease)));
+        long leaseNanos = Math.max(Nanos.of(ticket.lease()), Nanos.of(options.lease()));
+        return context.fitLease(Duration.ofNanos(Math.min(rest, leaseNanos)));
     }
 
     private void adopted(

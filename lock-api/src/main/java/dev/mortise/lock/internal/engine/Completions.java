@@ -13,7 +13,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class Completions implements Executor {
     private static final int SPARE_THREADS = 4;
-    private static final long TICK = TimeUnit.MILLISECONDS.toNanos(20);
+    private static final long TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
 
     /** A queue that moves by fewer tasks in a tick is slow. */
     private static final int TASKS_PER_TICK = 100;
@@ -74,7 +74,7 @@ final class Completions implements Executor {
 
     private void watch() {
         do {
-            LockSupport.parkNanos(TICK);
+            LockSupport.parkNanos(TICK_NANOS);
         } while (growIfSlow());
     }
 

@@ -31,16 +31,16 @@ final class Hold {
     static final int TURNS = 4;
 
     /** The last turn begins within this many nanoseconds of the grant, which limits the extra wait of other clients. */
-    static final long TURNS_WITHIN = 100_000_000;
+    static final long TURNS_WITHIN_NANOS = 100_000_000;
 
     /**
      * On a fair store without turns, a local waiter joins the store's queue this many nanoseconds after the grant.
      * Until then, the holder's release may acquire for the waiter in the same request.
      */
-    static final long HAND_OFF_WITHIN = 10_000_000;
+    static final long HAND_OFF_WITHIN_NANOS = 10_000_000;
 
     /** The most by which a limited hold ends early to save a renewal. */
-    private static final long LATENCY = 250_000_000;
+    private static final long LATENCY_NANOS = 250_000_000;
 
     private final Claim claim;
 
@@ -103,7 +103,7 @@ final class Hold {
      * shared lease or a session can be much older than that latency, and is renewed.
      */
     private static long start(Grant grant, long holdAtMost, long now) {
-        return Nanos.later(grant.since(), now - Math.min(holdAtMost / 10, LATENCY));
+        return Nanos.later(grant.since(), now - Math.min(holdAtMost / 10, LATENCY_NANOS));
     }
 
     private Hold(
@@ -258,12 +258,14 @@ final class Hold {
 
     /** The latest time at which a turn may begin. */
     private long lastTurn() {
-        return grantedAt + TURNS_WITHIN;
+        return grantedAt + TURNS_WITHIN_NANOS;
     }
 
     /** On a fair store, the time until which the next local waiter stays out of the store's queue. */
     long joinQueueAt(long number, LeaseOptions options, long now) {
-        return mayServe(number, options, now) ? lastTurn() : tokens.turns() == 1 ? grantedAt + HAND_OFF_WITHIN : now;
+        return mayServe(number, options, now)
+                ? lastTurn()
+                : tokens.turns() == 1 ? grantedAt + HAND_OFF_WITHIN_NANOS : now;
     }
 
     /** Creates the hold for the claim's next turn. */
@@ -275,12 +277,12 @@ final class Hold {
 
     /** The lease's end, less a margin of 1 % for clock drift and 2 ms for clock resolution. */
     static long deadline(Grant grant) {
-        long lease = Nanos.of(grant.lease());
-        return grant.since() + lease - margin(lease);
+        long leaseNanos = Nanos.of(grant.lease());
+        return grant.since() + leaseNanos - margin(leaseNanos);
     }
 
-    private static long margin(long lease) {
-        return lease / 100 + 2_000_000;
+    private static long margin(long leaseNanos) {
+        return leaseNanos / 100 + 2_000_000;
     }
 
     private void updateTimes() {
@@ -354,8 +356,9 @@ final class Hold {
     /** Schedules a retry with exponential back-off, from a sixtieth to a tenth of the lease. */
     void renewalFailed(Throwable failure, long now, LongUnaryOperator jitter) {
         lastFailure = failure;
-        long lease = Nanos.of(grant.lease());
-        nextCheck = now + jitter.applyAsLong(Math.min(lease / 10, (lease / 60) << Math.min(failedRenewals, 10)));
+        long leaseNanos = Nanos.of(grant.lease());
+        nextCheck =
+                now + jitter.applyAsLong(Math.min(leaseNanos / 10, (leaseNanos / 60) << Math.min(failedRenewals, 10)));
         failedRenewals++;
     }
 }

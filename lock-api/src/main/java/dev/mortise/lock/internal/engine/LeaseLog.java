@@ -16,7 +16,7 @@ import java.util.concurrent.TimeUnit;
 final class LeaseLog {
     private static final Logger LOG = System.getLogger("dev.mortise.lock.leases");
     private static final int MOST_PER_WINDOW = 10;
-    private static final long WINDOW = TimeUnit.SECONDS.toNanos(10);
+    private static final long WINDOW_NANOS = TimeUnit.SECONDS.toNanos(10);
 
     private final EngineContext context;
     private final Topic losses = new Topic(Level.WARNING, "were lost");
@@ -74,7 +74,7 @@ final class LeaseLog {
 
         void add(String message) {
             if (logged == 0 || Nanos.reached(context.now(), windowEnd)) {
-                windowEnd = context.now() + WINDOW;
+                windowEnd = context.now() + WINDOW_NANOS;
                 logged = 0;
             }
             if (logged < MOST_PER_WINDOW) {

@@ -19,9 +19,9 @@ import org.jspecify.annotations.Nullable;
  */
 final class Outages {
     private static final Logger LOG = System.getLogger("dev.mortise.lock");
-    private static final long FIRST_DELAY = TimeUnit.MILLISECONDS.toNanos(50);
-    private static final long LONGEST_DELAY = TimeUnit.SECONDS.toNanos(1);
-    private static final long WARNING_INTERVAL = TimeUnit.MINUTES.toNanos(1);
+    private static final long FIRST_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
+    private static final long LONGEST_DELAY_NANOS = TimeUnit.SECONDS.toNanos(1);
+    private static final long WARNING_INTERVAL_NANOS = TimeUnit.MINUTES.toNanos(1);
 
     private record Outage(long since, long delay, Throwable lastFailure) {}
 
@@ -46,11 +46,11 @@ final class Outages {
         long now = context.now();
         Outage before = outages.get(name);
         Outage outage = before == null
-                ? new Outage(now, FIRST_DELAY, failure)
-                : new Outage(before.since(), Math.min(2 * before.delay(), LONGEST_DELAY), failure);
+                ? new Outage(now, FIRST_DELAY_NANOS, failure)
+                : new Outage(before.since(), Math.min(2 * before.delay(), LONGEST_DELAY_NANOS), failure);
         outages.put(name, outage);
         if (before != null && Nanos.reached(now, nextWarning)) {
-            nextWarning = now + WARNING_INTERVAL;
+            nextWarning = now + WARNING_INTERVAL_NANOS;
             LOG.log(Level.WARNING, "retrying: " + failure.getMessage());
         }
         return now + context.jitter(outage.delay());

@@ -27,7 +27,7 @@ final class Throttle {
     /** After this many first requests a retry goes next, so that a stream of new calls cannot starve the waits. */
     static final int FIRST_REQUESTS_PER_RETRY = 8;
 
-    private static final long INTERVAL = TimeUnit.SECONDS.toNanos(1) / RETRIES_PER_SECOND;
+    private static final long INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(1) / RETRIES_PER_SECOND;
 
     private static final Comparator<Request> BY_RANK =
             (a, b) -> a.rank != b.rank ? Long.signum(a.rank - b.rank) : Long.compare(a.order, b.order);
@@ -44,7 +44,7 @@ final class Throttle {
 
     Throttle(EngineContext context) {
         this.context = context;
-        nextRetry = context.now() - BURST * INTERVAL;
+        nextRetry = context.now() - BURST * INTERVAL_NANOS;
     }
 
     /** A request's place in a queue, and then its slot. */
@@ -144,7 +144,7 @@ final class Throttle {
         boolean retryFits = !retries.isEmpty() && hasRoomFor(retries.first()) && Nanos.reached(now, nextRetry);
         if (retryFits && (!firstFits || firstsInARow >= FIRST_REQUESTS_PER_RETRY)) {
             firstsInARow = 0;
-            nextRetry = Nanos.later(nextRetry, now - BURST * INTERVAL) + INTERVAL;
+            nextRetry = Nanos.later(nextRetry, now - BURST * INTERVAL_NANOS) + INTERVAL_NANOS;
             return retries.pollFirst();
         }
         if (firstFits) {

@@ -23,7 +23,7 @@ import org.jspecify.annotations.Nullable;
 final class Undos {
     private static final Logger LOG = System.getLogger("dev.mortise.lock");
 
-    private static final long FIRST_REPEAT = Duration.ofSeconds(1).toNanos();
+    private static final long FIRST_REPEAT_NANOS = Duration.ofSeconds(1).toNanos();
 
     private final EngineContext context;
     private final Set<Undo> undos = new LinkedHashSet<>();
@@ -156,7 +156,7 @@ final class Undos {
             lastAcknowledged = now;
             long rest = Nanos.of(undo.claim.lease()) - undo.waited;
             if (undo.again && rest > 0 && !context.isClosed()) {
-                long delay = Math.min(rest, Math.max(FIRST_REPEAT, undo.waited));
+                long delay = Math.min(rest, Math.max(FIRST_REPEAT_NANOS, undo.waited));
                 undo.waited += delay;
                 undo.failures = 0;
                 undo.giveUp = now + rest + context.expiryBound(undo.claim);

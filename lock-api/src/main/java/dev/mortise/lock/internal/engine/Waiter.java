@@ -38,10 +38,10 @@ final class Waiter {
     private static final int WAIT_PER_PAUSE = 8;
 
     /** The limit of that delay. With jitter, it allows at most two requests a second. */
-    private static final long IDLE_PAUSE = TimeUnit.SECONDS.toNanos(1);
+    private static final long IDLE_PAUSE_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     /** The longest time for which the requests of younger waits may overtake a request. */
-    private static final long LONGEST_YIELD = TimeUnit.SECONDS.toNanos(10);
+    private static final long LONGEST_YIELD_NANOS = TimeUnit.SECONDS.toNanos(10);
 
     private final EngineContext context;
     private final String name;
@@ -135,12 +135,12 @@ final class Waiter {
 
     /** The first request's rank in the throttle. A call with little patience overtakes a burst of long waits. */
     long firstRank(long now) {
-        return Nanos.earlier(now + LONGEST_YIELD, end);
+        return Nanos.earlier(now + LONGEST_YIELD_NANOS, end);
     }
 
     /** The retry's rank in the throttle. Short waits go before long ones, and so do waits that are about to end. */
     long retryRank(long now) {
-        return Nanos.earlier(now + Math.min(now - start, LONGEST_YIELD), end);
+        return Nanos.earlier(now + Math.min(now - start, LONGEST_YIELD_NANOS), end);
     }
 
     long start() {
@@ -323,7 +323,7 @@ final class Waiter {
     /**
      * Returns when to retry. The delay doubles while the same lease is in the way and resets when another has begun,
      * because a lock that changes hands is soon free. Behind one holder, it is at least a fixed share of the time
-     * waited, up to {@link #IDLE_PAUSE}. It never extends past the known end of the holder's lease.
+     * waited, up to {@link #IDLE_PAUSE_NANOS}. It never extends past the known end of the holder's lease.
      */
     long nextRetry(@Nullable Attempt held, long now) {
         long shortest = held == null ? context.callTimeout() / 16 : Nanos.of(held.pause());
@@ -344,7 +344,8 @@ final class Waiter {
         if (first || changedHands) {
             heldSince = now;
         }
-        long wake = now + context.jitter(Math.max(pause, Math.min((now - heldSince) / WAIT_PER_PAUSE, IDLE_PAUSE)));
+        long wake =
+                now + context.jitter(Math.max(pause, Math.min((now - heldSince) / WAIT_PER_PAUSE, IDLE_PAUSE_NANOS)));
         if (held != null && held.rest().isPresent()) {
             wake = Nanos.earlier(wake, now + Nanos.of(held.rest().get()) + 1_000_000);
         }

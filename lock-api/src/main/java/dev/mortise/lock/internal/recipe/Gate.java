@@ -22,8 +22,8 @@ import org.jspecify.annotations.Nullable;
  * other callers to leave room for it, and that they are not merely behind one that passes.
  */
 public final class Gate {
-    private static final long FIRST_SLICE = TimeUnit.MILLISECONDS.toNanos(50);
-    private static final long LONGEST_SLICE = TimeUnit.MILLISECONDS.toNanos(250);
+    private static final long FIRST_SLICE_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
+    private static final long LONGEST_SLICE_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
 
     /** Who waits for the gate. Each kind has its own queue in a client, except that all callers of permits share one. */
     public enum Kind {
@@ -102,7 +102,7 @@ public final class Gate {
             Patience slice = new Patience(context, nanos);
             if (next.filter(Lease::isHeld).isEmpty()) {
                 // Cancelling a wait can cost a connection, so the first, short slices end by themselves.
-                boolean keepsPlace = sliced && (waiting != null || nanos >= LONGEST_SLICE / 2);
+                boolean keepsPlace = sliced && (waiting != null || nanos >= LONGEST_SLICE_NANOS / 2);
                 next = keepsPlace ? awaitNext(nanos) : engine.acquire(prefix + "#next", options, true, nanos);
             }
             return next.isEmpty() ? next : engine.acquire(name, options, true, slice.left());
@@ -186,7 +186,7 @@ public final class Gate {
         }
         queues.join(place);
         try (Approach approach = new Approach()) {
-            Backoff slices = new Backoff(FIRST_SLICE, LONGEST_SLICE);
+            Backoff slices = new Backoff(FIRST_SLICE_NANOS, LONGEST_SLICE_NANOS);
             while (true) {
                 boolean behind = !awaitHead(place, nextWait(patience, limit, false, slices));
                 Optional<T> result = patience.retrying(() -> bypass.run(behind));

@@ -16,7 +16,7 @@ import java.util.function.Supplier;
 /** Reads and sets the marks of jobs. A mark is a time in epoch milliseconds, which keeps a run from repeating. */
 public final class Marks {
     private static final int LONGEST_NAME = 500;
-    private static final long MOST_AHEAD = TimeUnit.DAYS.toMillis(1);
+    private static final long MOST_AHEAD_MILLIS = TimeUnit.DAYS.toMillis(1);
 
     /** The value of a mark that was reset. Stores need not be able to write 0. */
     private static final long RESET = 1;
@@ -56,7 +56,7 @@ public final class Marks {
 
     /** Rejects a mark from a caller whose clock was far ahead, which would otherwise stop the job silently. */
     private void requirePlausible(String name, Step step, long mark) {
-        if (mark - Math.max(step.to(), wallMillis()) > MOST_AHEAD && mark > read(pauseOf(name))) {
+        if (mark - Math.max(step.to(), wallMillis()) > MOST_AHEAD_MILLIS && mark > read(pauseOf(name))) {
             throw new IllegalStateException(
                     "the job '" + Claim.printable(name) + "' in " + context.store()
                             + " is marked as done until " + Instant.ofEpochMilli(mark)
@@ -81,7 +81,7 @@ public final class Marks {
         long until = wallMillis() + millis;
         requireSupported(name);
         // Half of the limit, because the callers' clocks may be behind.
-        if (millis > MOST_AHEAD / 2) {
+        if (millis > MOST_AHEAD_MILLIS / 2) {
             set(pauseOf(name), until - 1, until);
         }
         set(name, until - 1, until);

@@ -9,8 +9,8 @@ import java.util.concurrent.TimeUnit;
 
 /** The time for which one call of a recipe polls the store and retries its transient failures. Not thread-safe. */
 public final class Patience {
-    private static final long FIRST_DELAY = TimeUnit.MILLISECONDS.toNanos(5);
-    private static final long LONGEST_DELAY = TimeUnit.MILLISECONDS.toNanos(250);
+    private static final long FIRST_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
+    private static final long LONGEST_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
 
     /** Requests that may be repeated. */
     public interface Requests<T> {
@@ -20,7 +20,7 @@ public final class Patience {
     private final EngineContext context;
     private final long end;
     private final boolean unlimited;
-    private final Backoff backoff = new Backoff(FIRST_DELAY, LONGEST_DELAY);
+    private final Backoff backoff = new Backoff(FIRST_DELAY_NANOS, LONGEST_DELAY_NANOS);
     private boolean failed;
 
     public Patience(EngineContext context, long nanos) {

@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class ReadPermits {
     /** How often the readers of an open permit check for a writer that could not announce itself. */
-    private static final long CHECK_INTERVAL = TimeUnit.SECONDS.toNanos(1);
+    private static final long CHECK_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     /** Only its callers and readers refer to a room strongly, so that leaked readers leave nothing here. */
     private final Map<String, WeakReference<Room>> rooms = new HashMap<>();
@@ -88,7 +88,7 @@ public final class ReadPermits {
                 }
                 check = Nanos.reached(engine.context().now(), shared.nextCheck);
                 if (check) {
-                    shared.nextCheck = engine.context().now() + CHECK_INTERVAL;
+                    shared.nextCheck = engine.context().now() + CHECK_INTERVAL_NANOS;
                 }
             }
             boolean yields = gate.isClosed() || (check && mayHideWriter(shared));
@@ -155,7 +155,7 @@ public final class ReadPermits {
 
         private Lease open(Lease gate, Shared shared) {
             shared.opener = gate;
-            shared.nextCheck = engine.context().now() + CHECK_INTERVAL;
+            shared.nextCheck = engine.context().now() + CHECK_INTERVAL_NANOS;
             return addReader(gate, shared);
         }
 

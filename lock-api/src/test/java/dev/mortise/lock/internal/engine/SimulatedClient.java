@@ -31,7 +31,7 @@ import java.util.function.UnaryOperator;
  */
 final class SimulatedClient {
     static final Duration CALL_TIMEOUT = Duration.ofMillis(250);
-    private static final long ONE_WAY = 2_000_000;
+    private static final long ONE_WAY_NANOS = 2_000_000;
 
     /** A fault for one call. A call without a fault takes two milliseconds each way. */
     enum Fate {
@@ -187,16 +187,16 @@ final class SimulatedClient {
             long timeout = CALL_TIMEOUT.toNanos();
             LockStoreException unknown = new LockStoreException("sim", "no answer", "wait", true, null);
             if (fate == null) {
-                after(ONE_WAY, () -> {
+                after(ONE_WAY_NANOS, () -> {
                     T answer = effect.get();
-                    reply(ONE_WAY, onReply, () -> done.accept(answer, null));
+                    reply(ONE_WAY_NANOS, onReply, () -> done.accept(answer, null));
                 });
                 return;
             }
             switch (fate) {
                 case REQUEST_LOST -> reply(timeout, onReply, () -> done.accept(null, unknown));
                 case REPLY_LOST -> {
-                    after(ONE_WAY, () -> ignore(effect.get()));
+                    after(ONE_WAY_NANOS, () -> ignore(effect.get()));
                     reply(timeout, onReply, () -> done.accept(null, unknown));
                 }
                 case REQUEST_LATE -> {
@@ -204,35 +204,38 @@ final class SimulatedClient {
                     reply(timeout, onReply, () -> done.accept(null, unknown));
                 }
                 case REPLY_SLOW ->
-                    after(ONE_WAY, () -> {
+                    after(ONE_WAY_NANOS, () -> {
                         T answer = effect.get();
-                        reply(timeout - 2 * ONE_WAY, onReply, () -> done.accept(answer, null));
+                        reply(timeout - 2 * ONE_WAY_NANOS, onReply, () -> done.accept(answer, null));
                     });
                 case REPLY_VERY_LATE ->
                     after(5 * timeout, () -> {
                         T answer = effect.get();
                         reply(5 * timeout, onReply, () -> done.accept(answer, null));
                     });
-                case HUNG -> after(ONE_WAY, () -> ignore(effect.get()));
+                case HUNG -> after(ONE_WAY_NANOS, () -> ignore(effect.get()));
                 case REFUSED ->
                     reply(
-                            ONE_WAY,
+                            ONE_WAY_NANOS,
                             onReply,
                             () -> done.accept(null, new LockStoreException("sim", "refused", "start it", false, null)));
                 case BUG ->
-                    after(ONE_WAY, () -> {
+                    after(ONE_WAY_NANOS, () -> {
                         ignore(effect.get());
-                        reply(ONE_WAY, onReply, () -> done.accept(null, new AssertionError("a bug of the backend")));
+                        reply(
+                                ONE_WAY_NANOS,
+                                onReply,
+                                () -> done.accept(null, new AssertionError("a bug of the backend")));
                     });
                 case NONSENSE ->
-                    after(ONE_WAY, () -> {
+                    after(ONE_WAY_NANOS, () -> {
                         ignore(effect.get());
-                        reply(ONE_WAY, onReply, () -> done.accept(nonsense.get(), null));
+                        reply(ONE_WAY_NANOS, onReply, () -> done.accept(nonsense.get(), null));
                     });
                 case PARTIAL ->
-                    after(ONE_WAY, () -> {
+                    after(ONE_WAY_NANOS, () -> {
                         T answer = part.apply(effect.get());
-                        reply(ONE_WAY, onReply, () -> done.accept(answer, null));
+                        reply(ONE_WAY_NANOS, onReply, () -> done.accept(answer, null));
                     });
             }
         }

@@ -33,8 +33,8 @@ import java.util.function.Supplier;
 public final class World {
     static final Duration LEASE = Duration.ofSeconds(1);
     private static final long MS = 1_000_000;
-    private static final long MARGIN = LEASE.toNanos() / 100 + 2 * MS;
-    private static final long CALL = SimulatedClient.CALL_TIMEOUT.toNanos();
+    private static final long MARGIN_NANOS = LEASE.toNanos() / 100 + 2 * MS;
+    private static final long CALL_NANOS = SimulatedClient.CALL_TIMEOUT.toNanos();
 
     private final VirtualTime time = new VirtualTime();
     private final InMemoryBackend store = new InMemoryBackend(time);
@@ -108,7 +108,7 @@ public final class World {
             released.computeIfAbsent(claim.owner(), o -> new ArrayList<>()).add(now);
             network.release(claim, on, (live, error) -> {
                 // The client may have given up on a later response, and left the claim to expire.
-                if (error == null && time.nanoTime() - now < CALL) {
+                if (error == null && time.nanoTime() - now < CALL_NANOS) {
                     acknowledged.add(claim.owner());
                 }
                 done.accept(live, error);
@@ -204,7 +204,7 @@ public final class World {
             if (wrong == WrongClient.REVIVED && hold.state() == Hold.State.LOST) {
                 RequestLog calls = sent.get(client.number);
                 long confirmed = calls.confirmed.getOrDefault(hold.claim().owner(), 0L);
-                return !notified || now < confirmed + LEASE.toNanos() - MARGIN;
+                return !notified || now < confirmed + LEASE.toNanos() - MARGIN_NANOS;
             }
             return hold.state() == Hold.State.HELD && now - hold.end() < 0;
         }
@@ -221,7 +221,7 @@ public final class World {
             return;
         }
         names.add(name);
-        long asked = wrong == WrongClient.PATIENCE_FOR_EACH_TRY && patience > 0 ? patience + 2 * CALL : patience;
+        long asked = wrong == WrongClient.PATIENCE_FOR_EACH_TRY && patience > 0 ? patience + 2 * CALL_NANOS : patience;
         waits.add(new Wait(
                 of,
                 name,
@@ -261,7 +261,7 @@ public final class World {
     }
 
     private void disturb(SimulatedClient client) {
-        faults.put(client, time.nanoTime() + 20 * CALL);
+        faults.put(client, time.nanoTime() + 20 * CALL_NANOS);
         leases.stream().filter(l -> l.client == client).forEach(l -> l.disturbed = true);
         waits.stream().filter(w -> w.client == client).forEach(w -> w.disturbed = true);
     }
@@ -393,7 +393,7 @@ public final class World {
             } else if (!wait.disturbed) {
                 rule(
                         "C4.1",
-                        now - wait.asked <= wait.patience + CALL + 20 * MS,
+                        now - wait.asked <= wait.patience + CALL_NANOS + 20 * MS,
                         () -> "a wait of client " + wait.client.number + " goes on " + (now - wait.asked) / MS
                                 + " ms after its call");
             }
@@ -413,7 +413,7 @@ public final class World {
                         "C4.2",
                         hasDisturbedWaiter(wait)
                                 || !wait.name.equals(name)
-                                || now - Math.max(since, wait.asked) < 2 * CALL,
+                                || now - Math.max(since, wait.asked) < 2 * CALL_NANOS,
                         () -> "client " + wait.client.number + " waits for a lock that is free");
             }
         }
@@ -447,11 +447,11 @@ public final class World {
         if (asked != null && confirmed != null) {
             rule(
                     "C3.1",
-                    hold.end() <= asked + LEASE.toNanos() - MARGIN,
+                    hold.end() <= asked + LEASE.toNanos() - MARGIN_NANOS,
                     () -> "the deadline of " + who.get() + " is late");
             rule(
                     "C3.6",
-                    hold.end() <= confirmed + LEASE.toNanos() - MARGIN,
+                    hold.end() <= confirmed + LEASE.toNanos() - MARGIN_NANOS,
                     () -> "lengthened without an answer: " + who.get());
         }
         rule("C3.2", !held || now < hold.end(), () -> "held after the deadline: " + who.get());

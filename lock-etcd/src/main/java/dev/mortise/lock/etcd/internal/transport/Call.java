@@ -19,8 +19,8 @@ import org.jspecify.annotations.Nullable;
  * open, so a slow response still counts. One thread creates a call and must then await it.
  */
 public final class Call<R> {
-    private static final long FIRST_PAUSE = TimeUnit.MILLISECONDS.toNanos(5);
-    private static final long LONGEST_PAUSE = TimeUnit.MILLISECONDS.toNanos(200);
+    private static final long FIRST_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
+    private static final long LONGEST_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
 
     private record Sent<R>(CompletableFuture<R> response, int connection) {}
 
@@ -30,7 +30,7 @@ public final class Call<R> {
     private final List<Sent<R>> pending = new ArrayList<>(1);
     private final Semaphore responses = new Semaphore(0);
     private Deadline nextSend = Deadline.after(0);
-    private final Backoff backoff = new Backoff(FIRST_PAUSE, LONGEST_PAUSE);
+    private final Backoff backoff = new Backoff(FIRST_PAUSE_NANOS, LONGEST_PAUSE_NANOS);
     private int failures;
     private @Nullable StoreFailure lastFailure;
     private boolean unanswered;

@@ -4,6 +4,6 @@ package dev.mortise.lock.etcd.internal.transport;
  * A stored key.
  *
  * @param created its create revision
- * @param lease its etcd lease; 0 for none
+ * @param leaseId its etcd lease; 0 for none
  */
-public record Entry(String key, String value, long created, long lease) {}
+public record Entry(String key, String value, long created, long leaseId) {}

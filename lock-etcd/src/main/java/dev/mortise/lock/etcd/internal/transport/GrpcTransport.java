@@ -128,30 +128,30 @@ public final class GrpcTransport implements Transport {
      * Uses a stream of its own: a server handles the messages of one stream serially, with the stream's first token.
      */
     @Override
-    public CompletableFuture<Ttl> keepAlive(long lease) {
+    public CompletableFuture<Ttl> keepAlive(long leaseId) {
         return send(
                 LeaseGrpc.getLeaseKeepAliveMethod(),
-                LeaseKeepAliveRequest.newBuilder().setID(lease).build(),
+                LeaseKeepAliveRequest.newBuilder().setID(leaseId).build(),
                 LeaseKeepAliveResponse::getHeader,
                 response ->
-                        new Ttl(lease, response.getTTL(), response.getHeader().getRaftTerm()));
+                        new Ttl(leaseId, response.getTTL(), response.getHeader().getRaftTerm()));
     }
 
     @Override
-    public CompletableFuture<Ttl> timeToLive(long lease) {
+    public CompletableFuture<Ttl> timeToLive(long leaseId) {
         return send(
                 LeaseGrpc.getLeaseTimeToLiveMethod(),
-                LeaseTimeToLiveRequest.newBuilder().setID(lease).build(),
+                LeaseTimeToLiveRequest.newBuilder().setID(leaseId).build(),
                 LeaseTimeToLiveResponse::getHeader,
                 response ->
-                        new Ttl(lease, response.getTTL(), response.getHeader().getRaftTerm()));
+                        new Ttl(leaseId, response.getTTL(), response.getHeader().getRaftTerm()));
     }
 
     @Override
-    public CompletableFuture<List<String>> keysOf(long lease) {
+    public CompletableFuture<List<String>> keysOf(long leaseId) {
         return send(
                 LeaseGrpc.getLeaseTimeToLiveMethod(),
-                LeaseTimeToLiveRequest.newBuilder().setID(lease).setKeys(true).build(),
+                LeaseTimeToLiveRequest.newBuilder().setID(leaseId).setKeys(true).build(),
                 LeaseTimeToLiveResponse::getHeader,
                 response -> response.getKeysList().stream()
                         .map(ByteString::toStringUtf8)

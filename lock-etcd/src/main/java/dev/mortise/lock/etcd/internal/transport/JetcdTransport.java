@@ -99,14 +99,14 @@ public final class JetcdTransport implements Transport {
     }
 
     @Override
-    public CompletableFuture<Ttl> keepAlive(long lease) {
-        return send(() -> client.getLeaseClient().keepAliveOnce(lease))
+    public CompletableFuture<Ttl> keepAlive(long leaseId) {
+        return send(() -> client.getLeaseClient().keepAliveOnce(leaseId))
                 .thenApply(response ->
-                        new Ttl(lease, response.getTTL(), response.getHeader().getRaftTerm()))
+                        new Ttl(leaseId, response.getTTL(), response.getHeader().getRaftTerm()))
                 .exceptionallyCompose(thrown -> {
                     StoreFailure failure = Failures.unwrap(thrown);
                     if (failure instanceof Failures.LeaseGone) {
-                        return CompletableFuture.completedFuture(new Ttl(lease, 0, 0));
+                        return CompletableFuture.completedFuture(new Ttl(leaseId, 0, 0));
                     }
                     if (failure instanceof Failures.StaleToken) {
                         // jetcd replaces its token after a failed read, but not after a failed keep-alive.
@@ -117,17 +117,17 @@ public final class JetcdTransport implements Transport {
     }
 
     @Override
-    public CompletableFuture<Ttl> timeToLive(long lease) {
-        return send(() -> client.getLeaseClient().timeToLive(lease, LeaseOption.DEFAULT))
+    public CompletableFuture<Ttl> timeToLive(long leaseId) {
+        return send(() -> client.getLeaseClient().timeToLive(leaseId, LeaseOption.DEFAULT))
                 .thenApply(response ->
-                        new Ttl(lease, response.getTTL(), response.getHeader().getRaftTerm()));
+                        new Ttl(leaseId, response.getTTL(), response.getHeader().getRaftTerm()));
     }
 
     /** jetcd leaves its namespace in these keys. */
     @Override
-    public CompletableFuture<List<String>> keysOf(long lease) {
+    public CompletableFuture<List<String>> keysOf(long leaseId) {
         LeaseOption withKeys = LeaseOption.builder().withAttachedKeys().build();
-        return send(() -> client.getLeaseClient().timeToLive(lease, withKeys))
+        return send(() -> client.getLeaseClient().timeToLive(leaseId, withKeys))
                 .thenApply(response -> response.getKeys().stream()
                         .map(key -> key.toString(StandardCharsets.UTF_8))
                         .map(key -> key.substring(Math.max(0, key.indexOf(prefix + "//"))))

@@ -46,12 +46,12 @@ public final class Ops {
         return RequestOp.newBuilder().setRequestRange(range).build();
     }
 
-    public static RequestOp put(String key, String value, long lease) {
+    public static RequestOp put(String key, String value, long leaseId) {
         return RequestOp.newBuilder()
                 .setRequestPut(PutRequest.newBuilder()
                         .setKey(bytes(key))
                         .setValue(bytes(value))
-                        .setLease(lease))
+                        .setLease(leaseId))
                 .build();
     }
 

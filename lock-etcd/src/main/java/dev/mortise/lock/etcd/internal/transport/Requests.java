@@ -75,16 +75,16 @@ public final class Requests {
         return new Call<>(transport, resendAfter, () -> transport.grant(seconds));
     }
 
-    public Call<Ttl> keepAlive(long lease) {
-        return new Call<>(transport, resendAfter, () -> transport.keepAlive(lease));
+    public Call<Ttl> keepAlive(long leaseId) {
+        return new Call<>(transport, resendAfter, () -> transport.keepAlive(leaseId));
     }
 
-    public Call<Ttl> timeToLive(long lease) {
-        return new Call<>(transport, resendAfter, () -> transport.timeToLive(lease));
+    public Call<Ttl> timeToLive(long leaseId) {
+        return new Call<>(transport, resendAfter, () -> transport.timeToLive(leaseId));
     }
 
-    public Call<List<String>> keysOf(long lease) {
-        return new Call<>(transport, resendAfter, () -> transport.keysOf(lease));
+    public Call<List<String>> keysOf(long leaseId) {
+        return new Call<>(transport, resendAfter, () -> transport.keysOf(leaseId));
     }
 
     public String shown() {

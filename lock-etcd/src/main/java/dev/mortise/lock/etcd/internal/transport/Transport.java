@@ -23,7 +23,7 @@ public interface Transport extends AutoCloseable {
     record Result(boolean succeeded, List<List<Entry>> reads, List<Result> nested, long revision, long term) {}
 
     /** The remaining seconds of a lease; zero or less if it was not found. */
-    record Ttl(long lease, long seconds, long term) {}
+    record Ttl(long leaseId, long seconds, long term) {}
 
     /** The store, for messages. */
     String shown();
@@ -51,12 +51,12 @@ public interface Transport extends AutoCloseable {
 
     CompletableFuture<Ttl> grant(long seconds);
 
-    CompletableFuture<Ttl> keepAlive(long lease);
+    CompletableFuture<Ttl> keepAlive(long leaseId);
 
-    CompletableFuture<Ttl> timeToLive(long lease);
+    CompletableFuture<Ttl> timeToLive(long leaseId);
 
     /** The keys that are attached to a lease; none if it was not found. */
-    CompletableFuture<List<String>> keysOf(long lease);
+    CompletableFuture<List<String>> keysOf(long leaseId);
 
     /** Watches for the deletion of a key. */
     KeyWatch watch(String key);

@@ -36,13 +36,13 @@ final class AdvisoryAcquisition {
      * The length of one wait in the server's queue, after which the waiter reads the row. A long wait would hold a
      * snapshot, and would notice neither a dead connection nor a key that went to a disconnected waiter.
      */
-    private static final long SLICE = TimeUnit.SECONDS.toNanos(1);
+    private static final long SLICE_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     /** How long a waiter lets the key's holder take a free row. Longer than a commit. */
-    private static final long FREE_ROW_WAIT = TimeUnit.MILLISECONDS.toNanos(500);
+    private static final long FREE_ROW_WAIT_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
 
     /** How often the key's holder polls a row that another owner still has. */
-    private static final long ROW_POLL = TimeUnit.MILLISECONDS.toNanos(50);
+    private static final long ROW_POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
 
     private final AdvisoryDialect dialect;
     private final BackendContext context;
@@ -54,7 +54,7 @@ final class AdvisoryAcquisition {
     private final String name;
     private final String operation;
     private final Object key;
-    private final long lease;
+    private final long leaseMillis;
 
     /** The end of the patience. {@link #end} is one call timeout later. */
     private final Deadline patienceEnd;
@@ -80,7 +80,7 @@ final class AdvisoryAcquisition {
         this.claims = claims;
         this.renewal = renewal;
         this.claim = claim;
-        lease = RowGuarantees.leaseMillis(dialect.guarantees(), claim);
+        leaseMillis = RowGuarantees.leaseMillis(dialect.guarantees(), claim);
         name = StoredLayout.encode(claim.name());
         operation = "acquire " + name;
         key = dialect.key(name);
@@ -121,14 +121,15 @@ final class AdvisoryAcquisition {
 
     private Attempt run(ClaimState state) throws InterruptedException {
         if (state.isGranted()) {
-            Grant existing = claim.granted(Duration.ofMillis(lease), state.token(), context.nanoTime());
+            Grant existing = claim.granted(Duration.ofMillis(leaseMillis), state.token(), context.nanoTime());
             RenewalResult kept = renewal.renew(state, key, existing, sessions.callEnd());
-            if (kept.lease() == RenewalResult.UNKNOWN) {
+            if (kept.leaseMillis() == RenewalResult.UNKNOWN) {
                 throw Failures.timeout(
                         dialect.store(), operation, "the lock's row cannot be renewed now", "retry", true);
             }
-            if (kept.lease() > 0) {
-                return Attempt.granted(claim.granted(Duration.ofMillis(kept.lease()), state.token(), state.since()));
+            if (kept.leaseMillis() > 0) {
+                return Attempt.granted(
+                        claim.granted(Duration.ofMillis(kept.leaseMillis()), state.token(), state.since()));
             }
             state.ended();
         }
@@ -145,7 +146,7 @@ final class AdvisoryAcquisition {
             AdvisorySession session = null;
             try {
                 sessions.requireOpen(operation);
-                session = sessions.borrow(lease, retriesEnd);
+                session = sessions.borrow(leaseMillis, retriesEnd);
                 state.setBusySession(session);
                 Attempt attempt = attempt(state, session);
                 if (attempt != null) {
@@ -191,7 +192,7 @@ final class AdvisoryAcquisition {
         sessions.limit(session, end);
         // Read the ticker before sending, because the lease counts from the request.
         long since = context.nanoTime();
-        TakeResult taken = dialect.take(session.db(), key, name, claim.owner(), lease);
+        TakeResult taken = dialect.take(session.db(), key, name, claim.owner(), leaseMillis);
         if (taken.token() != null) {
             return granted(state, session, taken.token(), since);
         }
@@ -202,14 +203,14 @@ final class AdvisoryAcquisition {
         long shortest = dialect.shortestWait().toNanos();
         boolean queued = patienceEnd.left() >= shortest && claims.tryStartWaiting();
         try {
-            for (long delay = AdvisorySessions.FIRST_DELAY / 4;
-                    !queued && delay <= 2 * AdvisorySessions.FIRST_DELAY && isFree(row);
+            for (long delay = AdvisorySessions.FIRST_DELAY_NANOS / 4;
+                    !queued && delay <= 2 * AdvisorySessions.FIRST_DELAY_NANOS && isFree(row);
                     delay *= 2) {
                 // The key's holder is about to write the row or to unlock: wait briefly.
                 TimeUnit.NANOSECONDS.sleep(delay);
                 sessions.limit(session, end);
                 since = context.nanoTime();
-                taken = dialect.take(session.db(), key, name, claim.owner(), lease);
+                taken = dialect.take(session.db(), key, name, claim.owner(), leaseMillis);
                 if (taken.token() != null) {
                     return granted(state, session, taken.token(), since);
                 }
@@ -233,7 +234,7 @@ final class AdvisoryAcquisition {
                 sessions.giveBack(state, session);
                 return held(row);
             }
-            long wait = Math.min(patienceEnd.left(), isFree(row) ? FREE_ROW_WAIT : SLICE);
+            long wait = Math.min(patienceEnd.left(), isFree(row) ? FREE_ROW_WAIT_NANOS : SLICE_NANOS);
             if (!await(session, Math.max(wait, shortest))) {
                 sessions.giveBack(state, session);
                 waitedInVain = isFree(row);
@@ -287,7 +288,7 @@ final class AdvisoryAcquisition {
             // Polling also keeps the session from timing out.
             long remaining = row == null ? 0 : TimeUnit.MILLISECONDS.toNanos(row.remaining + 1);
             long shortest = Math.min(TimeUnit.MILLISECONDS.toNanos(1), left);
-            long longest = Math.min(left, Math.min(ROW_POLL, TimeUnit.MILLISECONDS.toNanos(lease) / 4));
+            long longest = Math.min(left, Math.min(ROW_POLL_NANOS, TimeUnit.MILLISECONDS.toNanos(leaseMillis) / 4));
             TimeUnit.NANOSECONDS.sleep(Math.max(shortest, Math.min(remaining, longest)));
         }
     }
@@ -325,12 +326,12 @@ final class AdvisoryAcquisition {
     }
 
     private @Nullable Long takeRow(String sql, AdvisorySession session) throws SQLException {
-        return dialect.statements().acquire(session.db(), sql, name, claim.owner(), lease);
+        return dialect.statements().acquire(session.db(), sql, name, claim.owner(), leaseMillis);
     }
 
     private @Nullable Row lookUp(AdvisorySession session) throws SQLException {
         Row row = sessions.lookUp(session, operation, name);
-        if (row != null && row.live() && row.remaining > row.lease + 1) {
+        if (row != null && row.live() && row.remaining > row.leaseMillis + 1) {
             // More than a lease remains, so the clock was set back. Cut it to one lease.
             dialect.statements().clamp(session.db(), name, String.valueOf(row.owner));
             return sessions.lookUp(session, operation, name);
@@ -340,11 +341,11 @@ final class AdvisoryAcquisition {
 
     private Attempt granted(ClaimState state, @Nullable AdvisorySession session, long token, long since) {
         state.granted(session, token);
-        state.confirmed(since, lease, dialect.guarantees());
+        state.confirmed(since, leaseMillis, dialect.guarantees());
         if (session != null) {
             sessions.sweepIn(session.longestIdle());
         }
-        return Attempt.granted(claim.granted(Duration.ofMillis(lease), token, since));
+        return Attempt.granted(claim.granted(Duration.ofMillis(leaseMillis), token, since));
     }
 
     private static Attempt held(@Nullable Row row) {

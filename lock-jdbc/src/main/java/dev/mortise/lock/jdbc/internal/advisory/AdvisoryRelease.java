@@ -15,7 +15,7 @@ import java.util.concurrent.TimeUnit;
 /** Gives up a claim's advisory lock: with its row in a release, and without it in a hand-over. Thread-safe. */
 final class AdvisoryRelease {
     /** How long a release waits for another call on its claim before it aborts that call's connection. */
-    private static final long GRACE = TimeUnit.MILLISECONDS.toNanos(100);
+    private static final long GRACE_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
     private final AdvisoryDialect dialect;
     private final AdvisorySessions sessions;
@@ -93,7 +93,7 @@ final class AdvisoryRelease {
     }
 
     private static boolean takeTurn(ClaimState state, Deadline end) {
-        while (!end.part(GRACE).awaitUninterruptibly(state.mutex()::tryLock)) {
+        while (!end.part(GRACE_NANOS).awaitUninterruptibly(state.mutex()::tryLock)) {
             // Abort the other call instead of waiting for its timeout. Between two slices it has no session.
             state.abortCall();
             if (end.isOver()) {

@@ -121,14 +121,16 @@ final class AdvisoryRenewalBatch {
             }
             try {
                 if (state.isGranted() && state.token() == grant.token()) {
-                    long lease = renew(state, dialect.key(StoredLayout.encode(grant.name())), grant, end)
-                            .lease();
-                    if (lease == 0) {
+                    long leaseMillis = renew(state, dialect.key(StoredLayout.encode(grant.name())), grant, end)
+                            .leaseMillis();
+                    if (leaseMillis == 0) {
                         claims.leave(grant.claim(), state);
                     }
                     return Renewal.of(
-                            lease > 0 ? List.of(grant.renewed(Duration.ofMillis(lease), state.since())) : List.of(),
-                            lease == 0 ? List.of(grant) : List.of());
+                            leaseMillis > 0
+                                    ? List.of(grant.renewed(Duration.ofMillis(leaseMillis), state.since()))
+                                    : List.of(),
+                            leaseMillis == 0 ? List.of(grant) : List.of());
                 }
             } finally {
                 state.mutex().unlock();
@@ -144,7 +146,7 @@ final class AdvisoryRenewalBatch {
     /** Requires the claim's mutex. Records a confirmed renewal, and throws if every attempt failed. */
     RenewalResult renew(ClaimState state, Object key, Grant grant, Deadline end) {
         String operation = "renew " + StoredLayout.encode(grant.name());
-        long lease = Math.max(1, grant.lease().toMillis());
+        long leaseMillis = Math.max(1, grant.lease().toMillis());
         SQLException last = null;
         int silent = 0;
         Backoff backoff = AdvisorySessions.backoff();
@@ -156,23 +158,23 @@ final class AdvisoryRenewalBatch {
             try {
                 sessions.requireOpen(operation);
                 if (session == null) {
-                    session = sessions.borrow(lease, end);
+                    session = sessions.borrow(leaseMillis, end);
                 }
                 state.setBusySession(session);
                 sessions.limit(session, end);
                 long since = context.nanoTime();
                 kept = own ? dialect.renew(session.db(), key, grant) : renewRow(session, grant);
-                known = kept.lease() != RenewalResult.UNKNOWN;
-                if (kept.lease() > 0) {
-                    state.confirmed(since, kept.lease(), dialect.guarantees());
+                known = kept.leaseMillis() != RenewalResult.UNKNOWN;
+                if (kept.leaseMillis() > 0) {
+                    state.confirmed(since, kept.leaseMillis(), dialect.guarantees());
                 }
                 if (own) {
-                    if (kept.lease() == 0 || !kept.hasKey()) {
+                    if (kept.leaseMillis() == 0 || !kept.hasKey()) {
                         // The session has lost the key or the row.
                         state.setSession(null);
                         sessions.discard(session);
                     }
-                } else if (kept.lease() > 0 && dialect.tryLock(session.db(), key)) {
+                } else if (kept.leaseMillis() > 0 && dialect.tryLock(session.db(), key)) {
                     state.setSession(session);
                 } else {
                     sessions.giveBack(state, session);

@@ -7,32 +7,32 @@ import java.util.concurrent.TimeUnit;
 
 /** A database session of strategy {@code advisory}. One thread uses it at a time; any thread may abort it. */
 final class AdvisorySession {
-    private static final long LONGEST_IDLE = TimeUnit.SECONDS.toNanos(30);
+    private static final long LONGEST_IDLE_NANOS = TimeUnit.SECONDS.toNanos(30);
 
     /** A server's idle timeout is a 31-bit number of milliseconds. A longer lease outlives its session as a row. */
-    private static final long LONGEST_TIMEOUT = TimeUnit.DAYS.toMillis(24);
+    private static final long LONGEST_TIMEOUT_MILLIS = TimeUnit.DAYS.toMillis(24);
 
     private final PreparedConnection db;
 
     /** The idle time after which the server ends the session, in milliseconds. */
-    private long lease;
+    private long leaseMillis;
 
-    AdvisorySession(PreparedConnection db, long lease) {
+    AdvisorySession(PreparedConnection db, long leaseMillis) {
         this.db = db;
-        this.lease = lease;
+        this.leaseMillis = leaseMillis;
     }
 
     PreparedConnection db() {
         return db;
     }
 
-    long lease() {
-        return lease;
+    long leaseMillis() {
+        return leaseMillis;
     }
 
-    void configure(AdvisoryDialect dialect, long lease) throws SQLException {
-        dialect.configure(db, Math.min(lease, LONGEST_TIMEOUT));
-        this.lease = lease;
+    void configure(AdvisoryDialect dialect, long leaseMillis) throws SQLException {
+        dialect.configure(db, Math.min(leaseMillis, LONGEST_TIMEOUT_MILLIS));
+        this.leaseMillis = leaseMillis;
     }
 
     long age() {
@@ -41,7 +41,7 @@ final class AdvisorySession {
 
     /** The client closes an idle session well before the server would. */
     long longestIdle() {
-        return Math.min(LONGEST_IDLE, TimeUnit.MILLISECONDS.toNanos(lease) / 2);
+        return Math.min(LONGEST_IDLE_NANOS, TimeUnit.MILLISECONDS.toNanos(leaseMillis) / 2);
     }
 
     /** Breaks the connection, so that no further statement can be sent over it. */

@@ -30,14 +30,14 @@ import org.jspecify.annotations.Nullable;
  * or an interrupt that is unknown, so the session is closed.
  */
 final class AdvisorySessions implements SessionSource {
-    static final long FIRST_DELAY = TimeUnit.MILLISECONDS.toNanos(5);
-    private static final long LONGEST_DELAY = TimeUnit.MILLISECONDS.toNanos(200);
+    static final long FIRST_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
+    private static final long LONGEST_DELAY_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
 
     /** The idle timeout of a session for statements on rows, so that it lasts from one renewal to the next. */
     private static final long ROW_SESSION_MILLIS = TimeUnit.MINUTES.toMillis(1);
 
     /** A session that has been idle for longer is validated before use. */
-    private static final long CHECK_AFTER_IDLE = TimeUnit.SECONDS.toNanos(1);
+    private static final long CHECK_AFTER_IDLE_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     private final Map<PreparedConnection, AdvisorySession> all = new ConcurrentHashMap<>();
 
@@ -86,8 +86,8 @@ final class AdvisorySessions implements SessionSource {
                 session.db().query(dialect.statements().texts().lookUp(), Row::new, name), dialect.store(), operation);
     }
 
-    /** Returns a session without a key whose idle timeout is {@code lease} milliseconds; 0 accepts any. */
-    AdvisorySession borrow(long lease, Deadline end) throws SQLException {
+    /** Returns a session without a key whose idle timeout is {@code leaseMillis}; 0 accepts any. */
+    AdvisorySession borrow(long leaseMillis, Deadline end) throws SQLException {
         for (AdvisorySession session = idle.poll(); session != null; session = idle.poll()) {
             if (session.age() > session.longestIdle()) {
                 discard(session);
@@ -96,9 +96,9 @@ final class AdvisorySessions implements SessionSource {
             try {
                 // Use at most a quarter of the call timeout, to leave time for a new session if this one hangs.
                 limit(session, end.part(callNanos() / 4));
-                if (lease > 0 && session.lease() != lease) {
-                    session.configure(dialect, lease);
-                } else if (session.age() > CHECK_AFTER_IDLE) {
+                if (leaseMillis > 0 && session.leaseMillis() != leaseMillis) {
+                    session.configure(dialect, leaseMillis);
+                } else if (session.age() > CHECK_AFTER_IDLE_NANOS) {
                     session.db().session.requireAlive();
                 }
                 return session;
@@ -109,7 +109,7 @@ final class AdvisorySessions implements SessionSource {
                 discardIdle();
             }
         }
-        long settled = lease > 0 ? lease : ROW_SESSION_MILLIS;
+        long settled = leaseMillis > 0 ? leaseMillis : ROW_SESSION_MILLIS;
         AdvisorySession session =
                 new AdvisorySession(new PreparedConnection(dialect.open(reopening, limited(end))), settled);
         all.put(session.db(), session);
@@ -222,6 +222,6 @@ final class AdvisorySessions implements SessionSource {
 
     /** Returns the delays between retries of one call. */
     static Backoff backoff() {
-        return new Backoff(FIRST_DELAY, LONGEST_DELAY);
+        return new Backoff(FIRST_DELAY_NANOS, LONGEST_DELAY_NANOS);
     }
 }

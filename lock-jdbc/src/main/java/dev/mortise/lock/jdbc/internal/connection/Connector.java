@@ -41,7 +41,7 @@ public final class Connector {
      */
     private static final int ATTEMPTS_PER_BORROW = 4;
 
-    private static final long SHORTEST_ATTEMPT = TimeUnit.MILLISECONDS.toNanos(250);
+    private static final long SHORTEST_ATTEMPT_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
 
     /**
      * How long a late connection is kept: enough for the caller to retry after its timeout, and no longer than an idle
@@ -114,7 +114,7 @@ public final class Connector {
         try (Deadline end = Deadline.uninterruptible(Duration.ofNanos(nanos))) {
             do {
                 start(source, caller);
-                end.part(Math.max(SHORTEST_ATTEMPT, nanos / attemptsPerCall + 1))
+                end.part(Math.max(SHORTEST_ATTEMPT_NANOS, nanos / attemptsPerCall + 1))
                         .await(caller);
             } while (!caller.isDone() && !end.isOver());
             if (!caller.isDone()) {

@@ -116,7 +116,7 @@ final class InnoDbBatches implements BatchStatements {
 
     private static String json(List<Entry> claims) {
         return claims.stream()
-                .map(claim -> MariaDbStatements.json(claim.name(), claim.owner(), claim.lease()))
+                .map(claim -> MariaDbStatements.json(claim.name(), claim.owner(), claim.leaseMillis()))
                 .collect(Collectors.joining(",", "[", "]"));
     }
 }

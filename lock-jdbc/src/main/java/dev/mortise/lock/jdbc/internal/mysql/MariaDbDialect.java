@@ -37,7 +37,7 @@ public class MariaDbDialect extends InnoDbDialect {
                     + " sql_safe_updates=0, innodb_lock_wait_timeout=1, lock_wait_timeout=1";
 
     /** The longest wait for a lock, in milliseconds. */
-    private static final long LOCK_WAIT = 1000;
+    private static final long LOCK_WAIT_MILLIS = 1000;
 
     /** The name of the isolation variable, which depends on the server's version. */
     private volatile String isolation = "tx_isolation";
@@ -165,7 +165,7 @@ public class MariaDbDialect extends InnoDbDialect {
 
         @Override
         public String limited(String sql) {
-            if (source.ownsConnections() && millis >= LOCK_WAIT) {
+            if (source.ownsConnections() && millis >= LOCK_WAIT_MILLIS) {
                 // The session already has the settings, and its lock waits end before the call times out.
                 return sql;
             }

@@ -210,8 +210,8 @@ public final class MariaDbStatements implements LockStatements {
     }
 
     @Override
-    public Object[] acquireParameters(String name, String owner, long lease) {
-        return new Object[] {name, owner, lease, lease, owner};
+    public Object[] acquireParameters(String name, String owner, long leaseMillis) {
+        return new Object[] {name, owner, leaseMillis, leaseMillis, owner};
     }
 
     @Override

@@ -80,8 +80,8 @@ public final class MySqlAdvisoryDialect extends MySqlDialect implements NamedLoc
 
     @Override
     public RenewalResult renew(PreparedConnection db, Object key, Grant grant) throws SQLException {
-        long lease = renewRow(db, grant);
-        return new RenewalResult(lease, number(db.queries(HOLDS_KEY, key).get(0)) == 1);
+        long leaseMillis = renewRow(db, grant);
+        return new RenewalResult(leaseMillis, number(db.queries(HOLDS_KEY, key).get(0)) == 1);
     }
 
     private static long number(List<Object[]> rows) {

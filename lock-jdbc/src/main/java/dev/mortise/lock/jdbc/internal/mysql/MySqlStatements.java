@@ -92,22 +92,22 @@ final class MySqlStatements implements LockStatements {
     }
 
     @Override
-    public Object[] acquireParameters(String name, String owner, long lease) {
-        return new Object[] {owner, owner, lease, name, owner};
+    public Object[] acquireParameters(String name, String owner, long leaseMillis) {
+        return new Object[] {owner, owner, leaseMillis, name, owner};
     }
 
     @Override
-    public @Nullable Long acquire(PreparedConnection db, String update, String name, String owner, long lease)
+    public @Nullable Long acquire(PreparedConnection db, String update, String name, String owner, long leaseMillis)
             throws SQLException {
-        Long token = db.updateWithId(update, acquireParameters(name, owner, lease));
-        return token != null ? token : insert(db, name, owner, lease);
+        Long token = db.updateWithId(update, acquireParameters(name, owner, leaseMillis));
+        return token != null ? token : insert(db, name, owner, leaseMillis);
     }
 
     /** Returns null if the row exists. */
     @Nullable
-    Long insert(PreparedConnection db, String name, String owner, long lease) throws SQLException {
+    Long insert(PreparedConnection db, String name, String owner, long leaseMillis) throws SQLException {
         try {
-            return db.updateWithId(insert, name, owner, lease, lease, name);
+            return db.updateWithId(insert, name, owner, leaseMillis, leaseMillis, name);
         } catch (SQLException e) {
             if (e.getErrorCode() != DUPLICATE_KEY) {
                 throw e;
@@ -117,9 +117,9 @@ final class MySqlStatements implements LockStatements {
     }
 
     @Override
-    public @Nullable Long adopt(PreparedConnection db, String name, Grant held, String heir, long lease)
+    public @Nullable Long adopt(PreparedConnection db, String name, Grant held, String heir, long leaseMillis)
             throws SQLException {
-        return db.updateWithId(texts.adopt(), heir, heir, lease, name, held.owner(), held.token(), heir);
+        return db.updateWithId(texts.adopt(), heir, heir, leaseMillis, name, held.owner(), held.token(), heir);
     }
 
     @Override

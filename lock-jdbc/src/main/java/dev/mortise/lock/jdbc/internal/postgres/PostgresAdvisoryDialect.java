@@ -348,7 +348,7 @@ public final class PostgresAdvisoryDialect extends PostgresDialect implements Ad
         parameters[parameters.length - 1] = key;
         List<List<Object[]>> results = db.queries(query.sql() + HOLDS_KEY, parameters);
         List<Object[]> rows = results.get(0);
-        long lease = rows.isEmpty() ? RenewalResult.UNKNOWN : rows.get(0)[3] == null ? 0 : (Long) rows.get(0)[3];
-        return new RenewalResult(lease, (Boolean) results.get(1).get(0)[0]);
+        long leaseMillis = rows.isEmpty() ? RenewalResult.UNKNOWN : rows.get(0)[3] == null ? 0 : (Long) rows.get(0)[3];
+        return new RenewalResult(leaseMillis, (Boolean) results.get(1).get(0)[0]);
     }
 }

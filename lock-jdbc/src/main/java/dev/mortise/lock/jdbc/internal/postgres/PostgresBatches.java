@@ -46,7 +46,7 @@ final class PostgresBatches implements BatchStatements {
 
     @Override
     public List<Map.Entry<String, Long>> acquire(PreparedConnection db, List<Entry> claims) throws SQLException {
-        Long[] leases = claims.stream().map(Entry::lease).toArray(Long[]::new);
+        Long[] leases = claims.stream().map(Entry::leaseMillis).toArray(Long[]::new);
         return db.query(
                 acquire, row -> Map.entry(row.getString(2), row.getLong(1)), names(claims), owners(claims), leases);
     }

@@ -224,7 +224,7 @@ public final class PostgresUrl implements ConnectionSource {
         // override the role's and the database's settings. The timeouts make the server end a statement before the
         // client does.
         String settings = "-c default_transaction_isolation=read\\ committed"
-                + " -c lock_timeout=" + TableConnections.LONGEST_WAIT + " -c statement_timeout="
+                + " -c lock_timeout=" + TableConnections.LONGEST_WAIT_MILLIS + " -c statement_timeout="
                 + Math.max(1, Math.min(Integer.MAX_VALUE, callTimeout.toMillis()));
         String before = properties.getProperty("options");
         properties.setProperty("options", before == null ? settings : before + " " + settings);

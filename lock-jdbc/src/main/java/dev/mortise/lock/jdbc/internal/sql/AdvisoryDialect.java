@@ -71,7 +71,7 @@ public interface AdvisoryDialect extends Dialect {
     /** Renews one grant over the session that took the key, and checks that the session still has the key. */
     RenewalResult renew(PreparedConnection db, Object key, Grant grant) throws SQLException;
 
-    /** Renews one row without regard to the key. Returns a value as in {@link RenewalResult#lease}. */
+    /** Renews one row without regard to the key. Returns a value as in {@link RenewalResult#leaseMillis}. */
     default long renewRow(PreparedConnection db, Grant grant) throws SQLException {
         List<Long> leases = statements().renew(db, List.of(grant), row -> Math.max(0, row.getLong(4)));
         if (!leases.isEmpty()) {
@@ -84,10 +84,10 @@ public interface AdvisoryDialect extends Dialect {
     /**
      * The result of renewing one grant.
      *
-     * @param lease the lease in milliseconds, 0 if the claim has ended, or {@link #UNKNOWN}
+     * @param leaseMillis the lease, 0 if the claim has ended, or {@link #UNKNOWN}
      * @param hasKey whether the session still has the key
      */
-    record RenewalResult(long lease, boolean hasKey) {
+    record RenewalResult(long leaseMillis, boolean hasKey) {
         public static final long UNKNOWN = -1;
     }
 

@@ -15,7 +15,7 @@ import java.util.Map;
 public interface BatchStatements {
 
     /** A claim, with its encoded name and its lease in milliseconds. */
-    record Entry(String name, String owner, long lease) {}
+    record Entry(String name, String owner, long leaseMillis) {}
 
     /** Does what {@link StatementTexts#acquire} does, and returns the tokens of the grants by name. */
     List<Map.Entry<String, Long>> acquire(PreparedConnection db, List<Entry> claims) throws SQLException;

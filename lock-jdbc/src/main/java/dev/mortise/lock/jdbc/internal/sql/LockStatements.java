@@ -24,8 +24,8 @@ public interface LockStatements {
     boolean limitsWaits();
 
     /** Arranges name, owner and lease as the parameters of {@link StatementTexts#acquire}. */
-    default Object[] acquireParameters(String name, String owner, long lease) {
-        return new Object[] {name, owner, lease};
+    default Object[] acquireParameters(String name, String owner, long leaseMillis) {
+        return new Object[] {name, owner, leaseMillis};
     }
 
     /**
@@ -37,18 +37,18 @@ public interface LockStatements {
     }
 
     /** Runs a variant of {@link StatementTexts#acquire}, and returns the token if the owner has the row. */
-    default @Nullable Long acquire(PreparedConnection db, String sql, String name, String owner, long lease)
+    default @Nullable Long acquire(PreparedConnection db, String sql, String name, String owner, long leaseMillis)
             throws SQLException {
         // Tokens are positive, so 0 stands for NULL.
-        List<Long> tokens = db.change(sql, r -> r.getLong(1), acquireParameters(name, owner, lease));
+        List<Long> tokens = db.change(sql, r -> r.getLong(1), acquireParameters(name, owner, leaseMillis));
         return tokens.isEmpty() || tokens.get(0) == 0 ? null : tokens.get(0);
     }
 
     /** Runs {@link StatementTexts#adopt}, and returns the token if the heir has the row. */
-    default @Nullable Long adopt(PreparedConnection db, String name, Grant held, String heir, long lease)
+    default @Nullable Long adopt(PreparedConnection db, String name, Grant held, String heir, long leaseMillis)
             throws SQLException {
         List<Long> tokens =
-                db.change(texts().adopt(), r -> r.getLong(1), name, held.owner(), held.token(), heir, lease);
+                db.change(texts().adopt(), r -> r.getLong(1), name, held.owner(), held.token(), heir, leaseMillis);
         return tokens.isEmpty() ? null : tokens.get(0);
     }
 

@@ -17,10 +17,10 @@ public final class Pruner {
     private static final System.Logger LOG = System.getLogger(Pruner.class.getName());
 
     /** The longest delay before the first pass, and before a step is repeated in an outage. */
-    private static final long LONGEST_DELAY = TimeUnit.SECONDS.toNanos(40);
+    private static final long LONGEST_DELAY_NANOS = TimeUnit.SECONDS.toNanos(40);
 
-    private static final long LONGEST_INTERVAL = TimeUnit.HOURS.toNanos(6);
-    private static final long LONGEST_PAUSE = TimeUnit.SECONDS.toNanos(1);
+    private static final long LONGEST_INTERVAL_NANOS = TimeUnit.HOURS.toNanos(6);
+    private static final long LONGEST_PAUSE_NANOS = TimeUnit.SECONDS.toNanos(1);
     private static final int FAILURES_BEFORE_WARNING = 20;
 
     private final Dialect dialect;
@@ -44,7 +44,8 @@ public final class Pruner {
             // An insert in progress may have read the clock up to a call timeout ago, and must still meet any newer
             // token.
             Duration safeAge = age.compareTo(callTimeout) < 0 ? callTimeout : age;
-            Threads.start("mortise-jdbc-prune", () -> run(safeAge, Math.min(Nanos.of(age) / 4, LONGEST_INTERVAL)));
+            Threads.start(
+                    "mortise-jdbc-prune", () -> run(safeAge, Math.min(Nanos.of(age) / 4, LONGEST_INTERVAL_NANOS)));
         }
     }
 
@@ -53,7 +54,7 @@ public final class Pruner {
     }
 
     private void run(Duration age, long interval) {
-        long delay = Math.min(interval, LONGEST_DELAY);
+        long delay = Math.min(interval, LONGEST_DELAY_NANOS);
         Pruning pruning = dialect.statements().texts().pruning();
         Pruning.Pass pass = null;
         boolean checked = false;
@@ -75,7 +76,7 @@ public final class Pruner {
                 failures = 0;
                 if (pass.isDone()) {
                     // However short the age, a large table with nothing to delete is seldom read.
-                    wait = Math.max(interval, pass.deleted() == 0 ? pass.pagesRead() * LONGEST_PAUSE : 0);
+                    wait = Math.max(interval, pass.deleted() == 0 ? pass.pagesRead() * LONGEST_PAUSE_NANOS : 0);
                     pass = null;
                 }
             } catch (SQLException | RuntimeException e) {
@@ -91,7 +92,7 @@ public final class Pruner {
                                     ? "check that the database responds"
                                     : "check that this user has the DELETE right on it");
                 }
-                wait = outage ? delay : Math.min(interval, 10 * LONGEST_DELAY);
+                wait = outage ? delay : Math.min(interval, 10 * LONGEST_DELAY_NANOS);
             }
         }
     }
@@ -101,7 +102,7 @@ public final class Pruner {
         long start = System.nanoTime();
         pass.step();
         boolean behind = 2 * acquires.get() > pass.deleted() + Pruning.STEP;
-        return behind ? 0 : Math.min(5 * (System.nanoTime() - start), LONGEST_PAUSE);
+        return behind ? 0 : Math.min(5 * (System.nanoTime() - start), LONGEST_PAUSE_NANOS);
     }
 
     /** Sleeps for half of the time or more, so that clients do not act in step. Returns false once closed. */

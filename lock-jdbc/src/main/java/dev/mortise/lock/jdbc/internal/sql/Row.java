@@ -15,7 +15,7 @@ public final class Row {
     final long token;
 
     /** The lease in milliseconds. {@link #remaining} has the same unit. */
-    public final long lease;
+    public final long leaseMillis;
 
     public final long remaining;
 
@@ -24,7 +24,7 @@ public final class Row {
         strategy = row.getString(2);
         owner = row.getString(3);
         token = row.getLong(4);
-        lease = row.getLong(5);
+        leaseMillis = row.getLong(5);
         remaining = row.getLong(6);
     }
 
@@ -35,7 +35,10 @@ public final class Row {
     /** The holder of a row that the database found live. */
     public Holder holder() {
         return Holder.of(
-                String.valueOf(owner), token, Duration.ofMillis(Math.max(0, remaining)), Duration.ofMillis(lease));
+                String.valueOf(owner),
+                token,
+                Duration.ofMillis(Math.max(0, remaining)),
+                Duration.ofMillis(leaseMillis));
     }
 
     public boolean hasKnownFormat() {

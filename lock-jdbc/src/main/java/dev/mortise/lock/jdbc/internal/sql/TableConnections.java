@@ -31,23 +31,23 @@ public final class TableConnections {
      * The first delay before a write is retried. It is short, because the lock is usually held for one commit, and
      * SQLite has no queue for its write lock, so frequent retries win.
      */
-    private static final long FIRST_SLEEP = TimeUnit.MICROSECONDS.toNanos(200);
+    private static final long FIRST_SLEEP_NANOS = TimeUnit.MICROSECONDS.toNanos(200);
 
-    private static final long LONGEST_SLEEP = TimeUnit.MILLISECONDS.toNanos(5);
+    private static final long LONGEST_SLEEP_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
 
     /**
      * The first delay before a connect is retried. It is longer, because connecting is slower than writing, and
      * obstructs other clients that connect.
      */
-    private static final long FIRST_OPENING_SLEEP = TimeUnit.MILLISECONDS.toNanos(5);
+    private static final long FIRST_OPENING_SLEEP_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
 
-    private static final long LONGEST_OPENING_SLEEP = TimeUnit.MILLISECONDS.toNanos(200);
+    private static final long LONGEST_OPENING_SLEEP_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
 
     /**
      * How long a statement may wait for a lock in the database before it is retried, in milliseconds. Between attempts
      * the call notices an interrupt, a close or its deadline, and frees the session for others.
      */
-    public static final long LONGEST_WAIT = 250;
+    public static final long LONGEST_WAIT_MILLIS = 250;
 
     // The lanes.
     private final Turnstile acquires;
@@ -159,8 +159,8 @@ public final class TableConnections {
      * deadline.
      */
     public <T> T send(String operation, Effect effect, Call call, Work<T> work) throws InterruptedException {
-        long sleep = FIRST_SLEEP;
-        Backoff opening = new Backoff(FIRST_OPENING_SLEEP, LONGEST_OPENING_SLEEP);
+        long sleep = FIRST_SLEEP_NANOS;
+        Backoff opening = new Backoff(FIRST_OPENING_SLEEP_NANOS, LONGEST_OPENING_SLEEP_NANOS);
         Busy busy = null;
         while (true) {
             try {
@@ -182,7 +182,7 @@ public final class TableConnections {
             }
             call.deadline.pause(delay / 2 + ThreadLocalRandom.current().nextLong(delay));
             if (!busy.opening) {
-                sleep = Math.min(sleep + sleep / 8, LONGEST_SLEEP);
+                sleep = Math.min(sleep + sleep / 8, LONGEST_SLEEP_NANOS);
             }
         }
     }
@@ -230,7 +230,7 @@ public final class TableConnections {
             db.session.limit(limit(call));
             // Allow half the remaining time, so that the database reports a lock timeout before the client times out.
             db.lockWaitMillis = dialect.statements().limitsWaits()
-                    ? Math.min(LONGEST_WAIT, Math.max(1, limit(call) / 2_000_000))
+                    ? Math.min(LONGEST_WAIT_MILLIS, Math.max(1, limit(call) / 2_000_000))
                     : 0;
             sent = true;
             T result;

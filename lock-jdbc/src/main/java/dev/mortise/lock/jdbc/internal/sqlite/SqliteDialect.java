@@ -64,7 +64,7 @@ public final class SqliteDialect implements Dialect {
      * readers, and only a wait inside SQLite blocks new readers. Processes that start together and merely retry can
      * block each other for seconds. After connecting, the client does its own retries.
      */
-    private static final int BUSY_TIMEOUT = 100;
+    private static final int BUSY_TIMEOUT_MILLIS = 100;
 
     private final LockTable lockTable;
     private final String table;
@@ -202,7 +202,7 @@ public final class SqliteDialect implements Dialect {
         // replaced.
         properties.setProperty("open_mode", reopening ? "2" : "6");
         properties.setProperty("shared_cache", "false");
-        properties.setProperty("busy_timeout", String.valueOf(BUSY_TIMEOUT));
+        properties.setProperty("busy_timeout", String.valueOf(BUSY_TIMEOUT_MILLIS));
         SETTINGS.forEach((name, value) -> {
             if (!name.contains("fullfsync")) {
                 properties.setProperty(name, value[0]);

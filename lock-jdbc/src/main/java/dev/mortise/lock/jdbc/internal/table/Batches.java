@@ -48,9 +48,9 @@ final class Batches {
         releases = new Combiner<>(THREADS, connections.batchesAtOnce(), callTimeout, this::releaseAll);
     }
 
-    Attempt acquire(Claim claim, long lease, Deadline deadline, Combiner.Alone<Attempt> alone)
+    Attempt acquire(Claim claim, long leaseMillis, Deadline deadline, Combiner.Alone<Attempt> alone)
             throws InterruptedException {
-        return call(acquires, "acquire ", claim, lease, true, deadline, alone);
+        return call(acquires, "acquire ", claim, leaseMillis, true, deadline, alone);
     }
 
     boolean release(Claim claim, boolean durable, Deadline deadline, Combiner.Alone<Boolean> alone)
@@ -62,12 +62,12 @@ final class Batches {
             Combiner<Request, R> combiner,
             String verb,
             Claim claim,
-            long lease,
+            long leaseMillis,
             boolean durable,
             Deadline deadline,
             Combiner.Alone<R> alone)
             throws InterruptedException {
-        Entry entry = new Entry(StoredLayout.encode(claim.name()), claim.owner(), lease);
+        Entry entry = new Entry(StoredLayout.encode(claim.name()), claim.owner(), leaseMillis);
         int bytes = entry.name().length() + entry.owner().length() + 16;
         try {
             return dialect instanceof BatchDialect
@@ -88,7 +88,7 @@ final class Batches {
                 .ifPresent(granted -> {
                     for (Map.Entry<String, Long> token : granted.tokens()) {
                         Request request = Objects.requireNonNull(open.remove(token.getKey()));
-                        Duration lease = Duration.ofMillis(request.entry().lease());
+                        Duration lease = Duration.ofMillis(request.entry().leaseMillis());
                         results.put(
                                 request,
                                 Attempt.granted(request.claim().granted(lease, token.getValue(), granted.since())));
@@ -99,7 +99,7 @@ final class Batches {
             Row row = found.getValue();
             if (row.hasKnownFormat()
                     && row.live()
-                    && row.remaining <= row.lease + 1
+                    && row.remaining <= row.leaseMillis + 1
                     && !request.entry().owner().equals(row.owner)) {
                 results.put(request, Attempt.held(TableAcquisition.PAUSE, Duration.ofMillis(row.remaining)));
             }

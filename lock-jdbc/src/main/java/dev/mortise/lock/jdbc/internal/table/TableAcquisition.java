@@ -54,16 +54,16 @@ final class TableAcquisition {
      * result is returned.
      */
     Attempt acquire(Claim claim) throws InterruptedException {
-        long lease = RowGuarantees.leaseMillis(dialect.guarantees(), claim);
+        long leaseMillis = RowGuarantees.leaseMillis(dialect.guarantees(), claim);
         Call call = connections.forAcquire();
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
         acquirers.add(claim.owner());
-        return batches.acquire(claim, lease, call.deadline(), () -> acquireAlone(claim, lease, call));
+        return batches.acquire(claim, leaseMillis, call.deadline(), () -> acquireAlone(claim, leaseMillis, call));
     }
 
-    private Attempt acquireAlone(Claim claim, long lease, Call call) throws InterruptedException {
+    private Attempt acquireAlone(Claim claim, long leaseMillis, Call call) throws InterruptedException {
         String name = StoredLayout.encode(claim.name());
         String operation = "acquire " + name;
         if (recentlyHeld.contains(name)) {
@@ -77,8 +77,8 @@ final class TableAcquisition {
                 ? dialect.statements().acquireAtOnce()
                 : dialect.statements().texts().acquire();
         Optional<Grant> grant = connections.send(operation, Effect.WRITE, call, (db, since) -> {
-            return Optional.ofNullable(dialect.statements().acquire(db, acquire, name, claim.owner(), lease))
-                    .map(token -> claim.granted(Duration.ofMillis(lease), token, since));
+            return Optional.ofNullable(dialect.statements().acquire(db, acquire, name, claim.owner(), leaseMillis))
+                    .map(token -> claim.granted(Duration.ofMillis(leaseMillis), token, since));
         });
         if (grant.isPresent()) {
             recentlyHeld.remove(name);
@@ -95,14 +95,14 @@ final class TableAcquisition {
 
     private Attempt held(String operation, String name, Row row, Call call) throws InterruptedException {
         long remaining = row.remaining;
-        if (remaining > row.lease + 1) {
+        if (remaining > row.leaseMillis + 1) {
             // More than a lease remains, so the clock was set back. One lease from now is still after the holder's
             // deadline.
             connections.send(operation, Effect.NONE, call, (db, since) -> {
                 dialect.statements().clamp(db, name, String.valueOf(row.owner));
                 return true;
             });
-            remaining = row.lease + 1;
+            remaining = row.leaseMillis + 1;
         }
         return Attempt.held(PAUSE, Duration.ofMillis(remaining));
     }
@@ -111,7 +111,7 @@ final class TableAcquisition {
         if (!held.name().equals(heir.name())) {
             throw new IllegalArgumentException("heir must have the same lock name: " + heir + ", not " + held.claim());
         }
-        long lease = RowGuarantees.leaseMillis(dialect.guarantees(), heir);
+        long leaseMillis = RowGuarantees.leaseMillis(dialect.guarantees(), heir);
         String name = StoredLayout.encode(heir.name());
         String operation = "adopt " + name;
         return connections.uninterrupted(call -> {
@@ -119,8 +119,9 @@ final class TableAcquisition {
                     operation,
                     Effect.WRITE,
                     call,
-                    (db, since) -> Optional.ofNullable(dialect.statements().adopt(db, name, held, heir.owner(), lease))
-                            .map(token -> heir.granted(Duration.ofMillis(lease), token, since)));
+                    (db, since) -> Optional.ofNullable(
+                                    dialect.statements().adopt(db, name, held, heir.owner(), leaseMillis))
+                            .map(token -> heir.granted(Duration.ofMillis(leaseMillis), token, since)));
             if (grant.isEmpty()) {
                 // Throws if the row has an unknown format or strategy.
                 connections.lookUp(operation, name, call);

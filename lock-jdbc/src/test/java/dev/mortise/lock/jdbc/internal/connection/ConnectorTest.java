@@ -21,7 +21,7 @@ import org.junit.jupiter.api.Test;
 
 /** Tests the connector with a fake driver, so that the test decides when each connection arrives. */
 class ConnectorTest {
-    private static final long LONG = Duration.ofMinutes(1).toNanos();
+    private static final long LONG_NANOS = Duration.ofMinutes(1).toNanos();
 
     /** The results of successive connection attempts. */
     private final BlockingQueue<Callable<Connection>> answers = new LinkedBlockingQueue<>();
@@ -66,9 +66,9 @@ class ConnectorTest {
         Connection second = connection();
         answers.add(() -> first);
         // This call gets an earlier attempt's connection, because its own attempt is still pending.
-        assertThat(connect(connector, LONG)).isSameAs(first);
+        assertThat(connect(connector, LONG_NANOS)).isSameAs(first);
         answers.add(() -> second);
-        assertThat(connect(connector, LONG)).isSameAs(second);
+        assertThat(connect(connector, LONG_NANOS)).isSameAs(second);
         assertThat(closed).isEmpty();
     }
 
@@ -81,12 +81,12 @@ class ConnectorTest {
             never.await();
             throw new SQLException("never");
         });
-        FutureTask<Connection> earlier = new FutureTask<>(() -> connect(connector, LONG));
+        FutureTask<Connection> earlier = new FutureTask<>(() -> connect(connector, LONG_NANOS));
         new Thread(earlier).start();
         await().until(answers::isEmpty);
         Connection own = connection();
         answers.add(() -> own);
-        assertThat(connect(connector, LONG)).isSameAs(own);
+        assertThat(connect(connector, LONG_NANOS)).isSameAs(own);
         never.countDown();
         assertThatThrownBy(earlier::get).hasRootCauseMessage("never");
     }
@@ -111,10 +111,10 @@ class ConnectorTest {
         await().until(answers::isEmpty);
         Connection own = connection();
         answers.add(() -> own);
-        assertThat(connect(connector, LONG)).isSameAs(own);
+        assertThat(connect(connector, LONG_NANOS)).isSameAs(own);
         answers.add(() -> {
             throw new SQLException("mine");
         });
-        assertThatThrownBy(() -> connect(connector, LONG)).hasMessage("mine");
+        assertThatThrownBy(() -> connect(connector, LONG_NANOS)).hasMessage("mine");
     }
 }

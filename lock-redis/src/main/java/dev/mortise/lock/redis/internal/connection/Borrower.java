@@ -19,7 +19,7 @@ import redis.clients.jedis.exceptions.JedisConnectionException;
  */
 final class Borrower {
     /** A connection that was idle for longer gets a {@code PING}: servers and firewalls drop idle connections. */
-    private static final long FRESH = TimeUnit.SECONDS.toNanos(1);
+    private static final long FRESH_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     private record Usage(long first, long last) {}
 
@@ -71,7 +71,7 @@ final class Borrower {
                 discard(connection);
                 continue;
             }
-            if (known != null && now - known.last() < FRESH) {
+            if (known != null && now - known.last() < FRESH_NANOS) {
                 return connection;
             }
             lastTry |= known == null && idle == null && config != null;

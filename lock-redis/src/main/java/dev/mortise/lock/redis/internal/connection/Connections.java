@@ -64,7 +64,7 @@ public final class Connections implements AutoCloseable {
     private static final int CALLS_PER_LANE = 32;
 
     /** The delay between retries, and the least time between two topology refreshes. */
-    private static final long PAUSE = TimeUnit.MILLISECONDS.toNanos(50);
+    private static final long PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
 
     /** How many times a call reconnects to a single address that no longer leads to a master. */
     private static final int RECONNECTS = 2;
@@ -194,14 +194,14 @@ public final class Connections implements AutoCloseable {
             if (background.isClosed()) {
                 throw StoreFailure.closed();
             }
-            if (!retry || wait.left() <= PAUSE) {
+            if (!retry || wait.left() <= PAUSE_NANOS) {
                 throw Failures.after(failure, earlier);
             }
             if (next == null && earlier == null) {
                 earlier = failure;
             }
             // The first redirect is followed at once. Later ones mean that the servers do not agree yet.
-            Deadline pause = wait.part(next != null && retries == 0 ? 0 : PAUSE * Math.min(4, retries + 1));
+            Deadline pause = wait.part(next != null && retries == 0 ? 0 : PAUSE_NANOS * Math.min(4, retries + 1));
             if (next == null || !next.asking()) {
                 background.await(refresh(server), wait.part(wait.left() / 4));
             }
@@ -259,7 +259,7 @@ public final class Connections implements AutoCloseable {
     public synchronized CompletableFuture<?> refresh(@Nullable HostAndPort suspect) {
         long now = System.nanoTime();
         if (refresh.isDone() && now - nextRefresh >= 0 && servers.canFailOver()) {
-            nextRefresh = now + PAUSE;
+            nextRefresh = now + PAUSE_NANOS;
             try {
                 refresh = background.start(() -> {
                     try {

@@ -28,13 +28,13 @@ public final class Subscriber {
     private static final Logger LOG = System.getLogger(Subscriber.class.getName());
 
     /** How long a connection with waiters may receive nothing before it is checked, in nanoseconds. */
-    private static final long IDLE_CHECK = TimeUnit.SECONDS.toNanos(10);
+    private static final long IDLE_CHECK_NANOS = TimeUnit.SECONDS.toNanos(10);
 
-    private static final long FIRST_PAUSE = TimeUnit.MILLISECONDS.toNanos(40);
-    private static final long LONGEST_PAUSE = TimeUnit.SECONDS.toNanos(1);
+    private static final long FIRST_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(40);
+    private static final long LONGEST_PAUSE_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     /** How long waiters only poll after a refusal, because each try costs a connection. */
-    private static final long REFUSAL_PAUSE = TimeUnit.SECONDS.toNanos(30);
+    private static final long REFUSAL_PAUSE_NANOS = TimeUnit.SECONDS.toNanos(30);
 
     private final Connections servers;
     private final Waiters waiters;
@@ -206,7 +206,7 @@ public final class Subscriber {
 
     /** Listens, and reconnects with a backoff, for as long as there are waiters. */
     private void run() {
-        Backoff backoff = new Backoff(FIRST_PAUSE, LONGEST_PAUSE);
+        Backoff backoff = new Backoff(FIRST_PAUSE_NANOS, LONGEST_PAUSE_NANOS);
         while (true) {
             boolean worked = false;
             try {
@@ -239,7 +239,7 @@ public final class Subscriber {
         if (refused
                 && !(failure instanceof JedisDataException reply
                         && Failures.errorReply(reply).isTransient())) {
-            pausedUntil = System.nanoTime() + REFUSAL_PAUSE;
+            pausedUntil = System.nanoTime() + REFUSAL_PAUSE_NANOS;
         }
         LOG.log(
                 refused && !refusalLogged ? Level.WARNING : Level.DEBUG,
@@ -364,7 +364,7 @@ public final class Subscriber {
             if (waiters.hasIdleChannels(now)) {
                 return this::send;
             }
-            if (current.outstanding == 0 && now - current.lastReceived > IDLE_CHECK) {
+            if (current.outstanding == 0 && now - current.lastReceived > IDLE_CHECK_NANOS) {
                 // A repeated SUBSCRIBE changes nothing, and the server acknowledges it.
                 Optional<String> channel = waiters.anyChannelInUse();
                 if (channel.isPresent()) {

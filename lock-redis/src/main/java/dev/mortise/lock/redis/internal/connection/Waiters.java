@@ -29,13 +29,13 @@ public final class Waiters {
     private static final Logger LOG = System.getLogger(Waiters.class.getName());
 
     /** How long a subscription is kept for the next waiter of the name. */
-    private static final long LINGER = TimeUnit.SECONDS.toNanos(3);
+    private static final long LINGER_NANOS = TimeUnit.SECONDS.toNanos(3);
 
     /** The head start of the first client in the queue when a lock becomes free. */
-    private static final long HEAD_START = TimeUnit.MILLISECONDS.toNanos(2);
+    private static final long HEAD_START_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
 
     /** The additional delay for each client that is ahead in the queue. */
-    private static final long STAGGER = TimeUnit.MICROSECONDS.toNanos(100);
+    private static final long STAGGER_NANOS = TimeUnit.MICROSECONDS.toNanos(100);
 
     /**
      * How long a waiter relies on notifications before it sends another request. A deleted key publishes nothing, and a
@@ -85,7 +85,7 @@ public final class Waiters {
         }
 
         private boolean isIdle(long now) {
-            return waiters.isEmpty() && acknowledged && now - idleSince > LINGER;
+            return waiters.isEmpty() && acknowledged && now - idleSince > LINGER_NANOS;
         }
 
         private void wake() {
@@ -100,7 +100,7 @@ public final class Waiters {
         private void wakeInOrder(String queue) {
             int ahead = (queue.contains(self) ? queue.indexOf(self) : queue.length()) / (self.length() + 1);
             long now = System.nanoTime();
-            long from = ahead == 0 ? now : now + HEAD_START + ahead * STAGGER;
+            long from = ahead == 0 ? now : now + HEAD_START_NANOS + ahead * STAGGER_NANOS;
             for (Waiter each : waiters) {
                 each.retryAt = each.woken && each.retryAt - from < 0 ? each.retryAt : from;
                 each.woken = true;

@@ -11,7 +11,7 @@ import java.util.concurrent.locks.LockSupport;
  * The thread that closes borrowed connections whose reply is late. A socket timeout misses a reply that trickles in.
  */
 final class Watchdog implements AutoCloseable {
-    private static final long IDLE_STEP = TimeUnit.SECONDS.toNanos(1);
+    private static final long IDLE_STEP_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     private final Set<TimedConnection> connections = ConcurrentHashMap.newKeySet();
     private final long step;
@@ -67,7 +67,7 @@ final class Watchdog implements AutoCloseable {
                 watching = true;
                 LockSupport.parkNanos(this, step);
             } else if (!watching) {
-                LockSupport.parkNanos(this, IDLE_STEP);
+                LockSupport.parkNanos(this, IDLE_STEP_NANOS);
             }
         }
     }

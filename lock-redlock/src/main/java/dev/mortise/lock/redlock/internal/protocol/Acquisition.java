@@ -28,7 +28,7 @@ public final class Acquisition {
     static final int ROUNDS = 4;
 
     /** How long a contested round waits for the remaining responses before it withdraws, in nanoseconds. */
-    private static final long CONTESTED_WAIT = 10 * MILLI;
+    private static final long CONTESTED_WAIT_NANOS = 10 * MILLI;
 
     /** The collaborators that all attempts of a client share. */
     record Parts(
@@ -296,7 +296,7 @@ public final class Acquisition {
                 // Rivals that all wait for an unresponsive server would block each other until they time out.
                 int number = round;
                 contestedRound = number;
-                quorum.after(CONTESTED_WAIT, () -> contested(number));
+                quorum.after(CONTESTED_WAIT_NANOS, () -> contested(number));
             }
             return null;
         }

@@ -20,10 +20,10 @@ final class Bootstrap {
     private static final int RETRIES = 3;
 
     /** How long a connect waits for the remaining servers, to notice one that has lost its state. */
-    private static final long GRACE = 50 * MILLI;
+    private static final long GRACE_NANOS = 50 * MILLI;
 
     /** How often a waiting client checks whether another client has restored the deployment. */
-    private static final long RECHECK = 1000 * MILLI;
+    private static final long RECHECK_NANOS = 1000 * MILLI;
 
     private final AtomicBoolean restoring = new AtomicBoolean();
     private final Quorum quorum;
@@ -69,7 +69,7 @@ final class Bootstrap {
     }
 
     private CompletableFuture<Survey> read() {
-        return quorum.survey(-1, this::isUsable, GRACE);
+        return quorum.survey(-1, this::isUsable, GRACE_NANOS);
     }
 
     private boolean isUsable(Survey survey) {
@@ -108,7 +108,7 @@ final class Bootstrap {
      * each take some of them, and complete two majorities.
      */
     private CompletableFuture<?> restore(Survey first, long due) {
-        return quorum.later(Math.min(RECHECK, due - quorum.now())).thenCompose(x -> {
+        return quorum.later(Math.min(RECHECK_NANOS, due - quorum.now())).thenCompose(x -> {
             boolean waited = quorum.now() - due >= 0;
             return read().thenCompose(survey -> {
                 boolean complete = survey.responses() == quorum.size();

@@ -18,8 +18,8 @@ final class PendingReleases {
     /** The most pending releases per server. Beyond that the oldest is dropped, and its key expires. */
     private static final int MAX_PENDING = 1000;
 
-    private static final long FIRST_PAUSE = 5 * MILLI;
-    private static final long LONGEST_PAUSE = 1000 * MILLI;
+    private static final long FIRST_PAUSE_NANOS = 5 * MILLI;
+    private static final long LONGEST_PAUSE_NANOS = 1000 * MILLI;
 
     private final List<Backlog> backlogs = new ArrayList<>();
     private final Quorum quorum;
@@ -42,7 +42,7 @@ final class PendingReleases {
     private static final class Backlog {
         private final Deque<Pending> pending = new ArrayDeque<>();
         private boolean retrying;
-        private final Backoff backoff = new Backoff(FIRST_PAUSE, LONGEST_PAUSE);
+        private final Backoff backoff = new Backoff(FIRST_PAUSE_NANOS, LONGEST_PAUSE_NANOS);
     }
 
     CompletableFuture<Boolean> releaseAt(int node, String name, String owner) {

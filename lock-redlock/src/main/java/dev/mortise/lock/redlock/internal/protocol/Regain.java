@@ -25,7 +25,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class Regain {
     /** The delay before the first try, in nanoseconds. Later tries wait for multiples of it. */
-    public static final long DELAY = 10 * MILLI;
+    public static final long DELAY_NANOS = 10 * MILLI;
 
     /**
      * The most tries for one claim. A try fails if a rival's proposal intervenes. After the last try, the next renewal
@@ -62,7 +62,7 @@ public final class Regain {
     }
 
     /**
-     * Records that a server lacks the claim. Nothing is sent if the claim is released within {@link #DELAY}.
+     * Records that a server lacks the claim. Nothing is sent if the claim is released within {@link #DELAY_NANOS}.
      *
      * @param since when its current lease began
      */
@@ -77,7 +77,7 @@ public final class Regain {
             }
             running = true;
         }
-        quorum.after(DELAY, this::confirm);
+        quorum.after(DELAY_NANOS, this::confirm);
     }
 
     synchronized void released(String owner) {
@@ -178,7 +178,7 @@ public final class Regain {
             }
             tries = jobs.values().stream().mapToInt(job -> job.tries).min().orElse(0);
         }
-        quorum.after(Math.max(1, tries) * DELAY, this::confirm);
+        quorum.after(Math.max(1, tries) * DELAY_NANOS, this::confirm);
     }
 
     private synchronized List<Kept> remaining(List<Job> some) {

@@ -12,9 +12,9 @@ final class SplitVote {
      * After this time, a rival's unchanged key belongs to a holder or a crashed client. A rival that is retrying
      * changes its token sooner.
      */
-    private static final long LASTING = 100 * MILLI;
+    private static final long LASTING_NANOS = 100 * MILLI;
 
-    private static final long FIRST_PAUSE = 20 * MILLI;
+    private static final long FIRST_PAUSE_NANOS = 20 * MILLI;
 
     private final Map<String, Long> firstSeen = new HashMap<>(4);
     private final SplittableRandom random;
@@ -36,13 +36,14 @@ final class SplitVote {
     boolean isWorthRetrying(Tally tally, long elapsed, long roundTime) {
         boolean passing = tally.held() == 0 || tally.garbage() > 0;
         for (String rival : tally.rivals().keySet()) {
-            passing |= elapsed - firstSeen.computeIfAbsent(rival, any -> elapsed) < Math.max(LASTING, 4 * roundTime);
+            passing |=
+                    elapsed - firstSeen.computeIfAbsent(rival, any -> elapsed) < Math.max(LASTING_NANOS, 4 * roundTime);
         }
         return passing && !tally.tooFar() && elapsed < budget / 2;
     }
 
     long nextPause(long roundTime) {
-        long longest = Math.max(FIRST_PAUSE, 4 * roundTime) << Math.min(retries++, 8);
+        long longest = Math.max(FIRST_PAUSE_NANOS, 4 * roundTime) << Math.min(retries++, 8);
         return 1 + random.nextLong(Math.max(1, Math.min(longest, budget / 4)));
     }
 }

@@ -71,7 +71,7 @@ final class Simulation {
 
     private static final long MILLI = 1000;
     private static final long FENCES_LIVE = 1500;
-    private static final long LOST_AFTER = 250 * MILLI;
+    private static final long LOST_AFTER_MICROS = 250 * MILLI;
     private static final double[] SERVER_SPEEDS = {1.0, 1.002, 0.998, 1.001, 0.999, 1.0};
     private static final double[] CLIENT_SPEEDS = {1.0, 1.001, 0.999};
 
@@ -423,7 +423,7 @@ final class Simulation {
     private <T> void lost(Client c, int process, CompletableFuture<T> future) {
         if (!scenario.silent()) {
             at(
-                    now + LOST_AFTER,
+                    now + LOST_AFTER_MICROS,
                     () -> on(
                             c,
                             process,

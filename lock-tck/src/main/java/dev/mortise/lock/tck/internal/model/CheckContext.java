@@ -34,8 +34,8 @@ final class CheckContext {
         this.holdUps = events.stream().filter(e -> e.op() == Op.HOLD_UP).toList();
         this.faults = events.stream().filter(e -> e.op() == Op.FAULT).toList();
         // Add a margin for clock drift.
-        this.freedWithin = lease -> {
-            long freed = freedWithin.applyAsLong(lease);
+        this.freedWithin = leaseNanos -> {
+            long freed = freedWithin.applyAsLong(leaseNanos);
             return freed + Event.margin(freed);
         };
     }

@@ -95,7 +95,7 @@ final class ClaimChecks {
     private long latestEnd(Event e) {
         return e.returned() == Long.MAX_VALUE
                 ? Long.MAX_VALUE
-                : e.returned() + context.freedWithin.applyAsLong(Math.max(0, e.lease()));
+                : e.returned() + context.freedWithin.applyAsLong(Math.max(0, e.leaseNanos()));
     }
 
     private void acquired(Event e) {
@@ -366,7 +366,8 @@ final class ClaimChecks {
             context.byName.computeIfAbsent(e.name(), n -> new ArrayList<>()).add(heir);
         }
         // The heir may have taken over and expired during the call, which some backends report as empty.
-        boolean outlasted = !over && !endedMeanwhile && e.returned() - e.invoked() > e.lease() && !isRenewedAfter(e);
+        boolean outlasted =
+                !over && !endedMeanwhile && e.returned() - e.invoked() > e.leaseNanos() && !isRenewedAfter(e);
         switch (e.outcome() == Outcome.REFUSED && outlasted ? Outcome.UNKNOWN : e.outcome()) {
             case DONE -> {
                 if (former.end == End.ADOPTED && over) {
@@ -406,7 +407,8 @@ final class ClaimChecks {
             case UNKNOWN -> {
                 if (live) {
                     // Until then, either the former claim or the heir's is live.
-                    heir.firstDeadline = Math.min(former.claimEnd, e.invoked() + e.lease() - Event.margin(e.lease()));
+                    heir.firstDeadline =
+                            Math.min(former.claimEnd, e.invoked() + e.leaseNanos() - Event.margin(e.leaseNanos()));
                 }
                 former.claimEnd = Math.min(former.claimEnd, e.invoked());
                 heir.end = End.UNKNOWN;

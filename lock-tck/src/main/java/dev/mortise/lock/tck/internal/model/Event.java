@@ -9,7 +9,7 @@ package dev.mortise.lock.tck.internal.model;
  * @param returned when the response arrived; {@link Long#MAX_VALUE} if none did
  * @param token the grant's token; for a read or write, the lease's token
  * @param since the grant's since; for a write, the version that it was based on
- * @param lease the granted or else the requested lease, in nanoseconds
+ * @param leaseNanos the granted or else the requested lease
  * @param late the delay that the kit injected into the response
  * @param batch how many grants were in the same renewal
  * @param value the version that was read or written; for a refusal, the holder's remaining time, or -1
@@ -25,7 +25,7 @@ public record Event(
         long returned,
         long token,
         long since,
-        long lease,
+        long leaseNanos,
         long late,
         int batch,
         long value) {
@@ -76,45 +76,123 @@ public record Event(
 
     /** The holder's deadline, computed as the client computes it. */
     public long deadline() {
-        return since + lease - margin(lease);
+        return since + leaseNanos - margin(leaseNanos);
     }
 
     /** The margin for clock drift and clock resolution; the client uses the same formula. */
-    public static long margin(long lease) {
-        return lease / 100 + 2_000_000;
+    public static long margin(long leaseNanos) {
+        return leaseNanos / 100 + 2_000_000;
     }
 
     public static Event of(int client, int attempt, String name, Op op, Outcome outcome, long invoked, long returned) {
         return new Event(client, attempt, -1, name, op, outcome, invoked, returned, 0, 0, 0, 0, 1, 0);
     }
 
-    public Event granted(long token, long since, long lease) {
+    public Event granted(long token, long since, long leaseNanos) {
         return new Event(
-                client, attempt, other, name, op, outcome, invoked, returned, token, since, lease, late, batch, value);
+                client,
+                attempt,
+                other,
+                name,
+                op,
+                outcome,
+                invoked,
+                returned,
+                token,
+                since,
+                leaseNanos,
+                late,
+                batch,
+                value);
     }
 
     public Event of(int attempt) {
         return new Event(
-                client, attempt, other, name, op, outcome, invoked, returned, token, since, lease, late, batch, value);
+                client,
+                attempt,
+                other,
+                name,
+                op,
+                outcome,
+                invoked,
+                returned,
+                token,
+                since,
+                leaseNanos,
+                late,
+                batch,
+                value);
     }
 
     public Event after(int other) {
         return new Event(
-                client, attempt, other, name, op, outcome, invoked, returned, token, since, lease, late, batch, value);
+                client,
+                attempt,
+                other,
+                name,
+                op,
+                outcome,
+                invoked,
+                returned,
+                token,
+                since,
+                leaseNanos,
+                late,
+                batch,
+                value);
     }
 
     public Event late(long late) {
         return new Event(
-                client, attempt, other, name, op, outcome, invoked, returned, token, since, lease, late, batch, value);
+                client,
+                attempt,
+                other,
+                name,
+                op,
+                outcome,
+                invoked,
+                returned,
+                token,
+                since,
+                leaseNanos,
+                late,
+                batch,
+                value);
     }
 
     public Event batch(int batch) {
         return new Event(
-                client, attempt, other, name, op, outcome, invoked, returned, token, since, lease, late, batch, value);
+                client,
+                attempt,
+                other,
+                name,
+                op,
+                outcome,
+                invoked,
+                returned,
+                token,
+                since,
+                leaseNanos,
+                late,
+                batch,
+                value);
     }
 
     public Event value(long value) {
         return new Event(
-                client, attempt, other, name, op, outcome, invoked, returned, token, since, lease, late, batch, value);
+                client,
+                attempt,
+                other,
+                name,
+                op,
+                outcome,
+                invoked,
+                returned,
+                token,
+                since,
+                leaseNanos,
+                late,
+                batch,
+                value);
     }
 }

@@ -154,7 +154,7 @@ public final class History {
             if (e.op() == Event.Op.ADVANCE || e.op() == Event.Op.MARK) {
                 what.append(": ").append(e.value());
             }
-            boolean grant = e.outcome() == Event.Outcome.DONE && e.token() > 0 && e.lease() > 0;
+            boolean grant = e.outcome() == Event.Outcome.DONE && e.token() > 0 && e.leaseNanos() > 0;
             text.append(String.format(
                     Locale.ROOT,
                     "%s %9.3f %9s  %s%s%n",
@@ -171,7 +171,7 @@ public final class History {
                                             ": %sfrom %.3f to %.3f",
                                             e.token() == Event.NO_TOKEN ? "" : "token " + e.token() + ", ",
                                             (e.since() - start) / 1e6,
-                                            (e.since() + e.lease() - start) / 1e6)
+                                            (e.since() + e.leaseNanos() - start) / 1e6)
                                     : "")));
         }
         return text.toString();

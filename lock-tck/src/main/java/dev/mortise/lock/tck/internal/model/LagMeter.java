@@ -10,8 +10,8 @@ import java.util.concurrent.TimeUnit;
  * every 5 ms and keeps the last five minutes. Thread-safe.
  */
 public final class LagMeter implements AutoCloseable {
-    private static final long INTERVAL = TimeUnit.MILLISECONDS.toNanos(5);
-    private static final long RETENTION = TimeUnit.MINUTES.toNanos(5);
+    private static final long INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
+    private static final long RETENTION_NANOS = TimeUnit.MINUTES.toNanos(5);
 
     /** Four steps can each be delayed: detecting an expiry, storing it, sending the notification and receiving it. */
     private static final int DELAYED_STEPS = 4;
@@ -29,9 +29,9 @@ public final class LagMeter implements AutoCloseable {
         try {
             while (true) {
                 long before = System.nanoTime();
-                TimeUnit.NANOSECONDS.sleep(INTERVAL);
+                TimeUnit.NANOSECONDS.sleep(INTERVAL_NANOS);
                 long now = System.nanoTime();
-                add(new Sample(now, now - before - INTERVAL));
+                add(new Sample(now, now - before - INTERVAL_NANOS));
             }
         } catch (InterruptedException e) {
             // The meter was closed.
@@ -44,7 +44,7 @@ public final class LagMeter implements AutoCloseable {
             all.removeLast();
         }
         all.addLast(late);
-        while (late.when - all.element().when > RETENTION) {
+        while (late.when - all.element().when > RETENTION_NANOS) {
             all.remove();
         }
     }

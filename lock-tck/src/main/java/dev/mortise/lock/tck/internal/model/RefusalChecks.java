@@ -44,7 +44,7 @@ final class RefusalChecks {
             claim.possibleEnd = Math.max(
                     claim.possibleEnd,
                     inFlight || settled == Long.MAX_VALUE
-                            ? fault.returned() + context.freedWithin.applyAsLong(claim.first.lease()) + grace
+                            ? fault.returned() + context.freedWithin.applyAsLong(claim.first.leaseNanos()) + grace
                             : settled);
         }
     }
@@ -107,7 +107,7 @@ final class RefusalChecks {
                 long longest = 0;
                 for (ClaimState claim : context.byName.getOrDefault(e.name(), List.of())) {
                     if (claim.first.attempt() != e.attempt()) {
-                        longest = Math.max(longest, context.freedWithin.applyAsLong(claim.first.lease()));
+                        longest = Math.max(longest, context.freedWithin.applyAsLong(claim.first.leaseNanos()));
                     }
                 }
                 if (longest > 0 && e.value() > longest) {
@@ -129,7 +129,7 @@ final class RefusalChecks {
                                 refusal,
                                 claim.first.invoked(),
                                 claim.possibleEnd,
-                                context.freedWithin.applyAsLong(claim.first.lease())));
+                                context.freedWithin.applyAsLong(claim.first.leaseNanos())));
     }
 
     /** Counts the rules that this grant exercised: it shows that the earlier claims ended as required. */

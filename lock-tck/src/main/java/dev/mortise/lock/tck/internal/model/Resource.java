@@ -51,6 +51,6 @@ public class Resource {
 
     private static Event done(Event e) {
         return Event.of(e.client(), e.attempt(), e.name(), e.op(), Event.Outcome.DONE, e.invoked(), e.returned())
-                .granted(e.token(), e.since(), e.lease());
+                .granted(e.token(), e.since(), e.leaseNanos());
     }
 }

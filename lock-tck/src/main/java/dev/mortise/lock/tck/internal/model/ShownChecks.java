@@ -27,14 +27,15 @@ record ShownChecks(CheckContext context, Event read) {
             if (!live.granted || live.claimStart > read.invoked() || live.claimEnd <= read.returned()) {
                 continue;
             }
-            long lease = live.first.lease();
+            long leaseNanos = live.first.leaseNanos();
             if (live != shown) {
                 context.report(whole, shows + (shown == null ? "no claim" : shown) + " while " + live + " is live");
             } else if (read.token() != live.token) {
                 context.report(whole, shows + "token " + read.token() + " for " + live);
-            } else if (!listing && read.since() > 0 && read.since() + read.late() < lease) {
+            } else if (!listing && read.since() > 0 && read.since() + read.late() < leaseNanos) {
                 context.report(
-                        whole, shows + "a lease of " + ms(read.since()) + " for " + live + ", which has " + ms(lease));
+                        whole,
+                        shows + "a lease of " + ms(read.since()) + " for " + live + ", which has " + ms(leaseNanos));
             } else if (!listing && !isPlausible(live)) {
                 context.report(
                         whole,
@@ -49,6 +50,6 @@ record ShownChecks(CheckContext context, Event read) {
         return (read.value() == 0 && read.since() == 0)
                 || (read.value() + read.late() >= live.claimEnd - read.returned()
                         && read.value() - read.late()
-                                <= context.freedWithin.applyAsLong(Math.max(live.first.lease(), read.since())));
+                                <= context.freedWithin.applyAsLong(Math.max(live.first.leaseNanos(), read.since())));
     }
 }

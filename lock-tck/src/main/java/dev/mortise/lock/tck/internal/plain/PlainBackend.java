@@ -37,8 +37,8 @@ final class PlainBackend implements LockBackend {
     /** A handle that has not been unlocked. {@code ended} is set once an extension has failed. */
     private record Held(ExecutorService thread, Handle handle, Grant grant, boolean ended) {
         boolean isLive() {
-            long lease = grant.lease().toNanos();
-            return !ended && System.nanoTime() - grant.since() < lease - Event.margin(lease);
+            long leaseNanos = grant.lease().toNanos();
+            return !ended && System.nanoTime() - grant.since() < leaseNanos - Event.margin(leaseNanos);
         }
     }
 

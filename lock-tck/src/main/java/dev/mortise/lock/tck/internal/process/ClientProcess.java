@@ -67,7 +67,7 @@ public class ClientProcess {
     private final Map<String, CompletableFuture<Void>> lastCommands = new ConcurrentHashMap<>();
 
     private final AtomicInteger running = new AtomicInteger();
-    private final long lease;
+    private final long leaseNanos;
     private final LeaseSampler sampler;
     private @Nullable FileChannel file;
     private @Nullable LockClient client;
@@ -75,8 +75,8 @@ public class ClientProcess {
 
     public ClientProcess(String[] arguments) {
         this.arguments = arguments;
-        lease = TimeUnit.MILLISECONDS.toNanos(Long.parseLong(arguments[1]));
-        sampler = new LeaseSampler(lease, this::isHeld, this::log);
+        leaseNanos = TimeUnit.MILLISECONDS.toNanos(Long.parseLong(arguments[1]));
+        sampler = new LeaseSampler(leaseNanos, this::isHeld, this::log);
     }
 
     public static void main(String[] arguments) throws Exception {
@@ -91,8 +91,8 @@ public class ClientProcess {
     public final void run() throws Exception {
         // Keep the output of libraries out of the responses.
         System.setOut(System.err);
-        Map<String, String> options =
-                new HashMap<>(Map.of("lease", lease / 1_000_000 + "ms", "call-timeout", lease / 4_000_000 + "ms"));
+        Map<String, String> options = new HashMap<>(
+                Map.of("lease", leaseNanos / 1_000_000 + "ms", "call-timeout", leaseNanos / 4_000_000 + "ms"));
         BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         String uri = readStore(in, options);
         UriText.of(uri).get("call-timeout").ifPresent(given -> options.put("call-timeout", given));

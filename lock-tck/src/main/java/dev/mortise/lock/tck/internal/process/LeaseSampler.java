@@ -18,7 +18,7 @@ final class LeaseSampler {
     private static final int MAX_LATE_SAMPLES = 50;
 
     private final Queue<Held> watched = new ConcurrentLinkedQueue<>();
-    private final long lease;
+    private final long leaseNanos;
     private final Predicate<Lease> isHeld;
     private final Log log;
     private volatile long lastSample = System.nanoTime();
@@ -58,8 +58,8 @@ final class LeaseSampler {
         }
     }
 
-    LeaseSampler(long lease, Predicate<Lease> isHeld, Log log) {
-        this.lease = lease;
+    LeaseSampler(long leaseNanos, Predicate<Lease> isHeld, Log log) {
+        this.leaseNanos = leaseNanos;
         this.isHeld = isHeld;
         this.log = log;
     }
@@ -79,7 +79,7 @@ final class LeaseSampler {
     }
 
     boolean wasPausedSince(long time) {
-        return lastPause - time >= 0 || System.nanoTime() - lastSample > lease / 4;
+        return lastPause - time >= 0 || System.nanoTime() - lastSample > leaseNanos / 4;
     }
 
     /** Forgets all leases and returns true, unless one of them may have outlasted its deadline. */
@@ -118,7 +118,7 @@ final class LeaseSampler {
     void run() {
         while (true) {
             long now = System.nanoTime();
-            if (now - lastSample > lease / 4) {
+            if (now - lastSample > leaseNanos / 4) {
                 lastPause = now;
             }
             lastSample = now;

@@ -179,8 +179,8 @@ public final class Schedules implements AutoCloseable {
     /** Checks a history against the rules that apply under its faults, given the backend's declaration. */
     public Verdict judge(Scenario scenario, History history) {
         long late = lag.during(history);
-        LongUnaryOperator freed =
-                lease -> guarantees.freedWithin(Duration.ofNanos(lease)).toNanos() + late;
+        LongUnaryOperator freed = leaseNanos ->
+                guarantees.freedWithin(Duration.ofNanos(leaseNanos)).toNanos() + late;
         Verdict all = Checker.check(history, freed, guarantees.quarantines());
         Set<StoreEvent> events = EnumSet.noneOf(StoreEvent.class);
         for (Event event : history.events()) {

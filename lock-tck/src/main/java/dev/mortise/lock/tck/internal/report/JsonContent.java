@@ -234,7 +234,7 @@ record JsonContent(RunRecord outcome, Overview overview, String title, String re
         List<Event> events = history.events();
         return each(events, e -> {
             long start = events.get(0).invoked();
-            boolean granted = e.token() > 0 && e.lease() > 0 && e.outcome() == Event.Outcome.DONE;
+            boolean granted = e.token() > 0 && e.leaseNanos() > 0 && e.outcome() == Event.Outcome.DONE;
             return new Fields()
                     .with("op", word(e.op()))
                     .with("client", e.client() < 0 ? null : e.client())
@@ -246,7 +246,7 @@ record JsonContent(RunRecord outcome, Overview overview, String title, String re
                     .with("answeredMillis", e.returned() == Long.MAX_VALUE ? null : (e.returned() - start) / 1e6)
                     .with("token", e.token() > 0 && e.token() != Event.NO_TOKEN ? e.token() : null)
                     .with("sinceMillis", granted ? (e.since() - start) / 1e6 : null)
-                    .with("leaseMillis", granted ? e.lease() / 1e6 : null);
+                    .with("leaseMillis", granted ? e.leaseNanos() / 1e6 : null);
         });
     }
 

@@ -70,12 +70,12 @@ final class Timeline {
         long end;
         String ending = "deadline";
         /** When the lease expires in the store, or when the hold ended if that was before its deadline. */
-        long lease;
+        long leaseEndNanos;
 
         Hold(Event grant) {
             this.grant = grant;
             this.end = grant.deadline();
-            this.lease = grant.since() + grant.lease();
+            this.leaseEndNanos = grant.since() + grant.leaseNanos();
         }
 
         long from() {
@@ -86,7 +86,7 @@ final class Timeline {
             if (at < end) {
                 end = Math.max(at, from());
                 ending = how;
-                lease = end;
+                leaseEndNanos = end;
             }
         }
     }
@@ -128,7 +128,7 @@ final class Timeline {
         boolean done = e.outcome() == Outcome.DONE;
         switch (e.op()) {
             case ACQUIRE, ADOPT, AGAIN -> {
-                if (done && e.lease() > 0 && e.token() > 0) {
+                if (done && e.leaseNanos() > 0 && e.token() > 0) {
                     if (hold == null) {
                         holds.put(e.attempt(), new Hold(e));
                     } else {
@@ -164,9 +164,9 @@ final class Timeline {
     }
 
     private static void extend(Hold hold, Event e) {
-        if (e.lease() > 0 && e.returned() < hold.end && e.deadline() > hold.end) {
+        if (e.leaseNanos() > 0 && e.returned() < hold.end && e.deadline() > hold.end) {
             hold.end = e.deadline();
-            hold.lease = e.since() + e.lease();
+            hold.leaseEndNanos = e.since() + e.leaseNanos();
         }
     }
 
@@ -176,7 +176,7 @@ final class Timeline {
             return;
         }
         for (List<Hold> lane : row.lanes) {
-            if (lane.get(lane.size() - 1).lease <= hold.from()) {
+            if (lane.get(lane.size() - 1).leaseEndNanos <= hold.from()) {
                 lane.add(hold);
                 return;
             }
@@ -203,7 +203,7 @@ final class Timeline {
         for (Hold hold : holds.values()) {
             if (hold.end > hold.from()) {
                 all.add(hold.end);
-                all.add(hold.lease);
+                all.add(hold.leaseEndNanos);
             }
         }
         times = all.stream().mapToLong(Long::longValue).toArray();
@@ -453,8 +453,8 @@ final class Timeline {
         if (hold.ending.equals("deadline")) {
             out.append(line(to, top - 2, to, top + BAR + 2, "deadline"));
         }
-        if (hold.lease > hold.end) {
-            out.append(line(to, top + BAR / 2.0, x(hold.lease), top + BAR / 2.0, "rest"));
+        if (hold.leaseEndNanos > hold.end) {
+            out.append(line(to, top + BAR / 2.0, x(hold.leaseEndNanos), top + BAR / 2.0, "rest"));
         }
     }
 

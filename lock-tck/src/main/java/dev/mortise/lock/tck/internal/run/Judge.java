@@ -183,7 +183,7 @@ record Judge(
         long late = lag == null ? 0 : lag.during(history);
         return Checker.check(
                 plain ? history.without(e -> isRefusal(e) && PlainStore.hasOpenHandle(history, e)) : history,
-                lease -> g.freedWithin(Duration.ofNanos(lease)).toNanos() + late,
+                leaseNanos -> g.freedWithin(Duration.ofNanos(leaseNanos)).toNanos() + late,
                 g.quarantines());
     }
 

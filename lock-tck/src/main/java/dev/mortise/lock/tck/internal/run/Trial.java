@@ -245,8 +245,8 @@ public final class Trial implements AutoCloseable {
 
     /** Whether the holder's deadline has passed. */
     public static boolean overdue(Grant grant) {
-        long lease = grant.lease().toNanos();
-        return System.nanoTime() - grant.since() >= lease - Event.margin(lease);
+        long leaseNanos = grant.lease().toNanos();
+        return System.nanoTime() - grant.since() >= leaseNanos - Event.margin(leaseNanos);
     }
 
     public static void sleepUntil(long nanoTime) throws InterruptedException {

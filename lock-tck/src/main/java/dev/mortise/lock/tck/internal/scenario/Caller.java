@@ -264,7 +264,7 @@ final class Caller {
             tries(of.client, of.claim.name()).add(other);
             granted(of.claim.name()).remove(of);
             granted(of.claim.name()).add(other);
-            history.add(event.of(other.number).granted(after.token(), after.since(), event.lease()));
+            history.add(event.of(other.number).granted(after.token(), after.since(), event.leaseNanos()));
         }
     }
 

@@ -16,22 +16,22 @@ import org.junit.jupiter.api.Test;
 /** Handwritten histories that show what each rule must detect and what it must allow. Times are in milliseconds. */
 class CheckerTest {
     private static final long MS = 1_000_000;
-    private static final long LEASE = 1_000 * MS;
+    private static final long LEASE_NANOS = 1_000 * MS;
 
     private static Event grant(int attempt, int client, long invoked, long returned, long token) {
         return Event.of(client, attempt, "n", Op.ACQUIRE, Outcome.DONE, invoked * MS, returned * MS)
-                .granted(token, invoked * MS, LEASE);
+                .granted(token, invoked * MS, LEASE_NANOS);
     }
 
     private static Event event(int attempt, int client, Op op, Outcome outcome, long invoked, long returned) {
         return Event.of(client, attempt, "n", op, outcome, invoked * MS, returned * MS)
-                .granted(0, 0, LEASE);
+                .granted(0, 0, LEASE_NANOS);
     }
 
     private static List<Rule> broken(Event... events) {
         History history = new History();
         Stream.of(events).forEach(history::add);
-        return Checker.check(history, lease -> lease, false).findings().stream()
+        return Checker.check(history, leaseNanos -> leaseNanos, false).findings().stream()
                 .map(History.Finding::rule)
                 .distinct()
                 .toList();
@@ -42,7 +42,7 @@ class CheckerTest {
         History history = new History();
         Stream.of(events).forEach(history::add);
         history.add(Event.of(-1, -1, "server-killed", Op.FAULT, Outcome.DONE, 1_000 * MS, 2_000 * MS));
-        return Checker.check(history, lease -> lease, false, fault -> forgets, Duration.ofMillis(100))
+        return Checker.check(history, leaseNanos -> leaseNanos, false, fault -> forgets, Duration.ofMillis(100))
                 .findings()
                 .stream()
                 .map(History.Finding::rule)
@@ -83,16 +83,17 @@ class CheckerTest {
         history.add(grant(0, 0, 0, 5, 1));
         history.add(event(1, 1, Op.ACQUIRE, Outcome.REFUSED, 9_000, 9_005));
         history.add(event(2, 1, Op.ACQUIRE, Outcome.REFUSED, 9_900, 9_905));
-        assertThat(Checker.check(history, lease -> lease, true).breaks(Rule.R3_1))
+        assertThat(Checker.check(history, leaseNanos -> leaseNanos, true).breaks(Rule.R3_1))
                 .as("without a crash")
                 .isTrue();
         history.add(event(-1, 0, Op.KILL, Outcome.DONE, 100, 105));
-        assertThat(Checker.check(history, lease -> lease, true).findings()).isEmpty();
-        assertThat(Checker.check(history, lease -> lease, false).breaks(Rule.R3_1))
+        assertThat(Checker.check(history, leaseNanos -> leaseNanos, true).findings())
+                .isEmpty();
+        assertThat(Checker.check(history, leaseNanos -> leaseNanos, false).breaks(Rule.R3_1))
                 .as("undeclared")
                 .isTrue();
         history.add(event(3, 1, Op.ACQUIRE, Outcome.REFUSED, 10_100, 10_105));
-        assertThat(Checker.check(history, lease -> lease, true).breaks(Rule.R3_1))
+        assertThat(Checker.check(history, leaseNanos -> leaseNanos, true).breaks(Rule.R3_1))
                 .as("too long")
                 .isTrue();
     }
@@ -253,7 +254,7 @@ class CheckerTest {
         assertThat(broken(
                         grant(0, 0, 0, 5, 1),
                         event(0, 0, Op.RELEASE, Outcome.DONE, 10, 15),
-                        event(0, 0, Op.RENEW, Outcome.DONE, 20, 25).granted(1, 20 * MS, LEASE)))
+                        event(0, 0, Op.RENEW, Outcome.DONE, 20, 25).granted(1, 20 * MS, LEASE_NANOS)))
                 .containsExactly(Rule.R2_6);
     }
 
@@ -262,7 +263,7 @@ class CheckerTest {
         assertThat(broken(
                         grant(0, 0, 0, 5, 1),
                         grant(1, 1, 1_001, 1_005, 2),
-                        event(0, 0, Op.RENEW, Outcome.DONE, 1_010, 1_015).granted(1, 1_010 * MS, LEASE)))
+                        event(0, 0, Op.RENEW, Outcome.DONE, 1_010, 1_015).granted(1, 1_010 * MS, LEASE_NANOS)))
                 .containsExactly(Rule.R2_3);
     }
 
@@ -270,7 +271,7 @@ class CheckerTest {
     void sinceTakenAtTheResponseIsDetected() {
         assertThat(broken(grant(0, 0, 0, 105, 1).late(100 * MS))).isEmpty();
         assertThat(broken(Event.of(0, 0, "n", Op.ACQUIRE, Outcome.DONE, 0, 105 * MS)
-                        .granted(1, 104 * MS, LEASE)
+                        .granted(1, 104 * MS, LEASE_NANOS)
                         .late(100 * MS)))
                 .containsExactly(Rule.R3_3);
     }
@@ -278,7 +279,7 @@ class CheckerTest {
     /** An heir can take over and expire during a call that outlasts its lease, but not during a shorter one. */
     @Test
     void emptyAdoptOfALiveClaimIsExcusedOnlyIfItOutlastedTheHeirsLease() {
-        Event held = grant(0, 0, 0, 5, 1).granted(1, 0, 10 * LEASE);
+        Event held = grant(0, 0, 0, 5, 1).granted(1, 0, 10 * LEASE_NANOS);
         Event next = grant(2, 2, 2_000, 2_005, 3);
         Event late = event(1, 1, Op.ADOPT, Outcome.REFUSED, 100, 1_110).after(0);
         Event inTime = event(1, 1, Op.ADOPT, Outcome.REFUSED, 100, 1_090).after(0);
@@ -286,7 +287,7 @@ class CheckerTest {
         assertThat(broken(held, late, next)).isEmpty();
         assertThat(broken(held, inTime, next)).containsExactly(Rule.R7_1, Rule.R1_1, Rule.R7_3);
         assertThat(broken(held, grant(2, 2, 50, 55, 2), late)).contains(Rule.R1_1);
-        Event renewed = event(0, 0, Op.RENEW, Outcome.DONE, 1_200, 1_205).granted(1, 1_200 * MS, 10 * LEASE);
+        Event renewed = event(0, 0, Op.RENEW, Outcome.DONE, 1_200, 1_205).granted(1, 1_200 * MS, 10 * LEASE_NANOS);
         assertThat(broken(held, late, renewed, next)).contains(Rule.R7_1, Rule.R1_1);
     }
 
@@ -294,9 +295,9 @@ class CheckerTest {
     @Test
     void blockedCallMustKeepItsGrant() {
         Event hold = Event.of(-1, -1, "n", Op.HOLD_UP, Outcome.DONE, 900 * MS, 1_100 * MS);
-        Event renewed = event(0, 0, Op.RENEW, Outcome.DONE, 910, 1_110).granted(1, 910 * MS, LEASE);
+        Event renewed = event(0, 0, Op.RENEW, Outcome.DONE, 910, 1_110).granted(1, 910 * MS, LEASE_NANOS);
         Event adopted = Event.of(1, 1, "n", Op.ADOPT, Outcome.DONE, 910 * MS, 1_110 * MS)
-                .granted(2, 910 * MS, LEASE)
+                .granted(2, 910 * MS, LEASE_NANOS)
                 .after(0);
         List<Event> old = List.of(
                 renewed,
@@ -319,7 +320,7 @@ class CheckerTest {
     /** A hold-up of another name, or one that ended before the lease did, does not affect the verdict. */
     @Test
     void unrelatedOrShortHoldUpHasNoEffect() {
-        Event renewed = event(0, 0, Op.RENEW, Outcome.DONE, 910, 1_110).granted(1, 910 * MS, LEASE);
+        Event renewed = event(0, 0, Op.RENEW, Outcome.DONE, 910, 1_110).granted(1, 910 * MS, LEASE_NANOS);
         assertThat(broken(
                         grant(0, 0, 0, 5, 1),
                         Event.of(-1, -1, "m", Op.HOLD_UP, Outcome.DONE, 900 * MS, 1_100 * MS),

@@ -67,7 +67,7 @@ public final class Session {
 
     private static final byte[] NOTHING = {};
 
-    private final long lease;
+    private final long leaseNanos;
     private final SessionState state;
     private final Rights rights;
     private final LongSupplier ticker;
@@ -86,12 +86,12 @@ public final class Session {
     /**
      * Starts connecting.
      *
-     * @param lease the lease of this session's claims, in nanoseconds
+     * @param leaseNanos the lease of this session's claims
      * @param tau the leader's ping interval; see {@link SessionProof}
      */
-    public Session(Connector connector, long lease, int timeoutMillis, long tau, BackendContext context)
+    public Session(Connector connector, long leaseNanos, int timeoutMillis, long tau, BackendContext context)
             throws IOException {
-        this.lease = lease;
+        this.leaseNanos = leaseNanos;
         ticker = context::nanoTime;
         rights = connector.rights();
         state = new SessionState(connector, timeoutMillis, tau, context);
@@ -110,13 +110,13 @@ public final class Session {
         return state.proof();
     }
 
-    long lease() {
-        return lease;
+    long leaseNanos() {
+        return leaseNanos;
     }
 
     /** The requested lease, cut to half of the session timeout that the servers granted. */
-    public long grantedLease() {
-        return Math.min(lease, proof().timeout() / 2);
+    public long grantedLeaseNanos() {
+        return Math.min(leaseNanos, proof().timeout() / 2);
     }
 
     void addUser(int bytes) {
@@ -138,7 +138,7 @@ public final class Session {
     /** Writes to a waiter's node if no write has proved the session lately. Does not wait for the response. */
     public void keepAlive(String path, byte[] data, long now) {
         // A slow response is no reason to write again on every tick.
-        if (now - lastWrite > grantedLease() / 3 && now - lastKeepAlive > grantedLease() / 12) {
+        if (now - lastWrite > grantedLeaseNanos() / 3 && now - lastKeepAlive > grantedLeaseNanos() / 12) {
             lastKeepAlive = now;
             Object unused = write(path, data);
         }

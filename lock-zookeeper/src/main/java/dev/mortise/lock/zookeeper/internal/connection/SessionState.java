@@ -28,7 +28,7 @@ public final class SessionState implements Watcher, Hosts.Listener {
     private static final AtomicLong CONNECTIONS = new AtomicLong();
 
     /** The minimum wait for a response before reconnecting, because a reconnection takes up to a second. */
-    private static final long MIN_RESPONSE_WAIT = TimeUnit.MILLISECONDS.toNanos(750);
+    private static final long MIN_RESPONSE_WAIT_NANOS = TimeUnit.MILLISECONDS.toNanos(750);
 
     private final Connector connector;
     private final LongSupplier ticker;
@@ -202,7 +202,7 @@ public final class SessionState implements Watcher, Hosts.Listener {
      */
     void leaveIfSilent(long now) {
         boolean lately = lastDrop != made && now - lastDrop < 10 * callTimeout;
-        long maxWait = Math.max(MIN_RESPONSE_WAIT, lately ? callTimeout : callTimeout / 4);
+        long maxWait = Math.max(MIN_RESPONSE_WAIT_NANOS, lately ? callTimeout : callTimeout / 4);
         long since = waitingSince;
         if (connected && waiting && now - since > maxWait && now - lastResponse > maxWait) {
             dropConnection(now - maxWait);

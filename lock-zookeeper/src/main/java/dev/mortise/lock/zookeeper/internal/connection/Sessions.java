@@ -32,7 +32,7 @@ public final class Sessions {
     private static final int EXACT_LENGTHS = 4;
 
     private static final int MOST_CONNECTING = 3;
-    private static final long RECHECK = TimeUnit.MILLISECONDS.toNanos(20);
+    private static final long RECHECK_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
 
     private final ReentrantLock lock = new ReentrantLock();
 
@@ -63,23 +63,24 @@ public final class Sessions {
      * Returns a session that is proved for most of a lease and has room for a path. The caller must call {@link
      * Session#removeUser}.
      */
-    public Session sessionFor(long lease, int pathBytes, Deadline limit) throws StoreFailure, InterruptedException {
+    public Session sessionFor(long leaseNanos, int pathBytes, Deadline limit)
+            throws StoreFailure, InterruptedException {
         while (true) {
             Session connecting;
             lock.lock();
             try {
                 requireOpen();
-                Session ready = ready(lease, pathBytes);
+                Session ready = ready(leaseNanos, pathBytes);
                 List<Session> pending = List.of();
                 if (ready == null) {
                     // Read the pending sessions first, so that one that opens meanwhile is found by one of the two
                     // calls.
-                    pending = pending(length(lease));
-                    ready = ready(length(lease), pathBytes);
+                    pending = pending(length(leaseNanos));
+                    ready = ready(length(leaseNanos), pathBytes);
                 }
                 if (ready != null) {
                     ready.addUser(pathBytes);
-                    warnIfShorter(lease, ready);
+                    warnIfShorter(leaseNanos, ready);
                     return ready;
                 }
                 if (limit.isOver()) {
@@ -88,12 +89,12 @@ public final class Sessions {
                             "check that a majority of the servers runs and can be reached",
                             Effect.NONE);
                 }
-                connecting = connecting(length(lease), pending);
+                connecting = connecting(length(leaseNanos), pending);
             } finally {
                 lock.unlock();
             }
             try {
-                if (!limit.part(RECHECK).get(connecting.state().opened())
+                if (!limit.part(RECHECK_NANOS).get(connecting.state().opened())
                         && connecting.state().isRefused()) {
                     throw Failures.ofCode(Code.AUTHFAILED.intValue(), root);
                 }
@@ -131,14 +132,14 @@ public final class Sessions {
         }
     }
 
-    private @Nullable Session ready(long lease, int pathBytes) {
+    private @Nullable Session ready(long leaseNanos, int pathBytes) {
         for (Session session : sessions) {
             if (isOpen(session)
                     && !isStale(session)
                     && (session.isUnused() || session.pathBytes() + pathBytes <= mostPathBytes)) {
-                long granted = session.grantedLease();
+                long granted = session.grantedLeaseNanos();
                 // A session that the servers have capped serves every longer lease.
-                if (lease == granted || (granted < session.lease() && lease > granted)) {
+                if (leaseNanos == granted || (granted < session.leaseNanos() && leaseNanos > granted)) {
                     return session;
                 }
             }
@@ -147,24 +148,24 @@ public final class Sessions {
     }
 
     /** The lease itself, or the shortest lease times a power of two if many lengths are in use. */
-    private long length(long lease) {
+    private long length(long leaseNanos) {
         Set<Long> inUse = sessions.stream()
                 .filter(session -> !session.isUnused() || !isStale(session))
-                .map(Session::lease)
+                .map(Session::leaseNanos)
                 .collect(Collectors.toSet());
-        return inUse.size() < EXACT_LENGTHS || inUse.contains(lease)
-                ? lease
-                : shortestSession * Long.highestOneBit(lease / shortestSession);
+        return inUse.size() < EXACT_LENGTHS || inUse.contains(leaseNanos)
+                ? leaseNanos
+                : shortestSession * Long.highestOneBit(leaseNanos / shortestSession);
     }
 
-    private List<Session> pending(long lease) {
+    private List<Session> pending(long leaseNanos) {
         return sessions.stream()
-                .filter(session -> session.lease() == lease && !isOpen(session) && !isStale(session))
+                .filter(session -> session.leaseNanos() == leaseNanos && !isOpen(session) && !isStale(session))
                 .toList();
     }
 
     /** Starts another session, on the next server, if the last one is slow to open. */
-    private Session connecting(long lease, List<Session> pending) throws StoreFailure {
+    private Session connecting(long leaseNanos, List<Session> pending) throws StoreFailure {
         if (!pending.isEmpty()) {
             Session last = pending.get(pending.size() - 1);
             if (pending.size() == MOST_CONNECTING
@@ -174,7 +175,11 @@ public final class Sessions {
         }
         try {
             Session session = new Session(
-                    connector, lease, (int) TimeUnit.NANOSECONDS.toMillis(2 * lease), shortestSession / 4, context);
+                    connector,
+                    leaseNanos,
+                    (int) TimeUnit.NANOSECONDS.toMillis(2 * leaseNanos),
+                    shortestSession / 4,
+                    context);
             sessions.add(session);
             return session;
         } catch (IOException e) {
@@ -182,12 +187,13 @@ public final class Sessions {
         }
     }
 
-    private void warnIfShorter(long lease, Session session) {
-        if (session.grantedLease() < Math.min(lease, session.lease()) && warnedOfLease.compareAndSet(false, true)) {
+    private void warnIfShorter(long leaseNanos, Session session) {
+        if (session.grantedLeaseNanos() < Math.min(leaseNanos, session.leaseNanos())
+                && warnedOfLease.compareAndSet(false, true)) {
             LOG.log(
                     Level.WARNING,
-                    store + ": leases of " + lease / 1_000_000 + " ms were requested, but are limited to "
-                            + session.grantedLease() / 1_000_000
+                    store + ": leases of " + leaseNanos / 1_000_000 + " ms were requested, but are limited to "
+                            + session.grantedLeaseNanos() / 1_000_000
                             + " ms: the servers' maximum session timeout (maxSessionTimeout) is "
                             + session.proof().timeout() / 1_000_000 + " ms, and must be twice the lease");
         }
@@ -206,7 +212,7 @@ public final class Sessions {
             // Give a connecting session time to open.
             return now - session.state().made() > 2 * callTimeout;
         }
-        return session.proof().end() - now < session.grantedLease() / 10 * 6;
+        return session.proof().end() - now < session.grantedLeaseNanos() / 10 * 6;
     }
 
     public Reply awaitReply(Session session, CompletableFuture<Reply> reply, Deadline until)
@@ -289,7 +295,8 @@ public final class Sessions {
     }
 
     private boolean isIdle(Session session, long now) {
-        return isOpen(session) && now - session.state().lastResponse() > Math.max(session.grantedLease(), callTimeout);
+        return isOpen(session)
+                && now - session.state().lastResponse() > Math.max(session.grantedLeaseNanos(), callTimeout);
     }
 
     /** Closes on a new thread, because closing waits for the server. */

@@ -267,7 +267,8 @@ public final class FaultRules {
             History part = history.only(e -> e.name().equals(lock));
             Verdict verdict = Checker.check(
                     part,
-                    lease -> guarantees.freedWithin(Duration.ofNanos(lease)).toNanos(),
+                    leaseNanos ->
+                            guarantees.freedWithin(Duration.ofNanos(leaseNanos)).toNanos(),
                     guarantees.quarantines(),
                     forgets(guarantees),
                     FaultRun.grace(settings.delays()));
