@@ -1,0 +1,59 @@
+name: verify
+
+on:
+  pull_request:
+  schedule:
+    - cron: "0 3 * * 1"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  first:
+    if: github.event_name == 'pull_request'
+    strategy:
+      fail-fast: false
+      matrix:
+        java: ["17", "25"]
+    uses: ./.github/workflows/tier.yml
+    with:
+      java: ${{ matrix.java }}
+
+  faults:
+    if: github.event_name == 'pull_request'
+    strategy:
+      fail-fast: false
+      matrix:
+        module:
+          - lock-api
+          - lock-tck
+          - lock-jdbc
+          - lock-etcd
+          - lock-redis
+          - lock-zookeeper
+          - lock-redlock
+          - lock-mongodb
+          - lock-cli
+          - lock-bench
+          - examples/programs
+          - examples/existing-lock
+          - examples/spring-boot
+          - integrations/lock-micrometer
+          - integrations/lock-shedlock
+          - integrations/lock-spring-integration
+          - integrations/lock-spring-boot-starter
+          - integrations/acceptance
+    uses: ./.github/workflows/tier.yml
+    with:
+      arguments: --faults ${{ matrix.module }}
+
+  thorough:
+    if: github.event_name != 'pull_request'
+    uses: ./.github/workflows/tier.yml
+    with:
+      arguments: --thorough
