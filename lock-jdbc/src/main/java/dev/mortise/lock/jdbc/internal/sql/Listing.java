@@ -43,7 +43,7 @@ public record Listing(Pages pages, String now, @Nullable String toBytes, UnaryOp
                 next = null;
             } else {
                 Query query = held(from, next == null ? last : next, start, end);
-                rows = connections.uninterrupted(OPERATION, TableConnections.Effect.NONE, read(query));
+                rows = connections.uninterrupted(OPERATION, TableConnections.SqlEffect.NONE, read(query));
             }
             rows.sort(Map.Entry.comparingByKey());
             for (Map.Entry<String, Holder> row : rows) {
@@ -69,7 +69,7 @@ public record Listing(Pages pages, String now, @Nullable String toBytes, UnaryOp
             return connections
                     .uninterrupted(call -> connections.sendOnce(
                             OPERATION,
-                            TableConnections.Effect.NONE,
+                            TableConnections.SqlEffect.NONE,
                             new TableConnections.Call(
                                     call.lane(),
                                     call.deadline().part(call.deadline().left() / 2)),

@@ -3,7 +3,7 @@ package dev.mortise.lock.jdbc.internal.sql;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.jdbc.internal.connection.PreparedConnection;
 import dev.mortise.lock.jdbc.internal.sql.TableConnections.Call;
-import dev.mortise.lock.jdbc.internal.sql.TableConnections.Effect;
+import dev.mortise.lock.jdbc.internal.sql.TableConnections.SqlEffect;
 import dev.mortise.lock.spi.Claim;
 import java.sql.ResultSet;
 import java.sql.SQLException;
@@ -59,7 +59,7 @@ public record Marks(String raise, String read, String insert, String confirm) {
                 if (from >= 0
                         && connections.send(
                                 operation,
-                                Effect.WRITE,
+                                SqlEffect.WRITE,
                                 call,
                                 (db, since) -> db.update(raise, to, owner, name, owner, from) == 1)) {
                     return OptionalLong.empty();
@@ -67,7 +67,7 @@ public record Marks(String raise, String read, String insert, String confirm) {
                 Mark mark = read(store, connections, operation, name, call);
                 if (mark != null && mark.owner().equals(owner)) {
                     // The earlier write is visible, but may not be on the standby. A new commit waits for both.
-                    connections.send(operation, Effect.WRITE, call, (db, since) -> db.update(confirm, name, owner));
+                    connections.send(operation, SqlEffect.WRITE, call, (db, since) -> db.update(confirm, name, owner));
                     return OptionalLong.empty();
                 }
                 long value = mark == null ? 0 : mark.value();
@@ -77,7 +77,7 @@ public record Marks(String raise, String read, String insert, String confirm) {
                 if (mark == null) {
                     boolean mayCollide = !collided;
                     if (connections.send(
-                            operation, Effect.WRITE, call, (db, since) -> insert(db, mayCollide, name, to, owner))) {
+                            operation, SqlEffect.WRITE, call, (db, since) -> insert(db, mayCollide, name, to, owner))) {
                         return OptionalLong.empty();
                     }
                     collided = true;
@@ -91,7 +91,8 @@ public record Marks(String raise, String read, String insert, String confirm) {
 
     private @Nullable Mark read(String store, TableConnections connections, String operation, String name, Call call)
             throws InterruptedException {
-        List<Mark> rows = connections.send(operation, Effect.NONE, call, (db, since) -> db.query(read, Mark::of, name));
+        List<Mark> rows =
+                connections.send(operation, SqlEffect.NONE, call, (db, since) -> db.query(read, Mark::of, name));
         if (rows.isEmpty()) {
             return null;
         }

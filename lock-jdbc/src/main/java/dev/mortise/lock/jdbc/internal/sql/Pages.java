@@ -1,7 +1,7 @@
 package dev.mortise.lock.jdbc.internal.sql;
 
 import dev.mortise.lock.jdbc.internal.connection.Query;
-import dev.mortise.lock.jdbc.internal.sql.TableConnections.Effect;
+import dev.mortise.lock.jdbc.internal.sql.TableConnections.SqlEffect;
 import java.util.List;
 import java.util.Objects;
 import java.util.stream.Stream;
@@ -26,7 +26,7 @@ public record Pages(String table, String text, String skip) {
         Query range = select("name", from, to, "1 = 1");
         Query query = new Query(range.sql() + " ORDER BY name " + skip, range.parameters());
         List<String> names = connections.uninterrupted(
-                operation, Effect.NONE, (db, since) -> db.query(query, row -> row.getString(1)));
+                operation, SqlEffect.NONE, (db, since) -> db.query(query, row -> row.getString(1)));
         return names.isEmpty() ? null : names.get(0);
     }
 

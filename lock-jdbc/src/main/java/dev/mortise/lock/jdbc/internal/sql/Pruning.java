@@ -1,7 +1,7 @@
 package dev.mortise.lock.jdbc.internal.sql;
 
 import dev.mortise.lock.jdbc.internal.connection.Query;
-import dev.mortise.lock.jdbc.internal.sql.TableConnections.Effect;
+import dev.mortise.lock.jdbc.internal.sql.TableConnections.SqlEffect;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -60,7 +60,7 @@ public record Pruning(Pages pages, String now, String delete, Function<List<Stri
                 String end = pages.next(connections, "prune", next, null);
                 Query query = pages.select("name", next, end, unused(now), ageMillis);
                 found.addAll(connections.uninterrupted(
-                        "prune", Effect.NONE, (db, since) -> db.query(query, row -> row.getString(1))));
+                        "prune", SqlEffect.NONE, (db, since) -> db.query(query, row -> row.getString(1))));
                 next = end;
                 pagesRead++;
             } else {
@@ -68,7 +68,7 @@ public record Pruning(Pages pages, String now, String delete, Function<List<Stri
                 Object parameter = names.apply(some);
                 deleted += connections.uninterrupted(
                         "prune (which needs the DELETE privilege)",
-                        Effect.WRITE,
+                        SqlEffect.WRITE,
                         (db, since) -> db.update(delete, parameter, ageMillis));
                 some.clear();
             }

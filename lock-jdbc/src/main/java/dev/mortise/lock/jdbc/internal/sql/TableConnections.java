@@ -95,7 +95,7 @@ public final class TableConnections {
         Deadline search = Deadline.after(dialect.connectTime());
         while (true) {
             try {
-                uninterrupted("open", Effect.NONE, (db, since) -> true);
+                uninterrupted("open", SqlEffect.NONE, (db, since) -> true);
                 return;
             } catch (LockStoreException e) {
                 if (!(e.getCause() instanceof Connector.Timeout) || search.isOver()) {
@@ -127,7 +127,7 @@ public final class TableConnections {
         return uninterrupted(others, context.callTimeout(), steps);
     }
 
-    public <T> T uninterrupted(String operation, Effect effect, Work<T> work) {
+    public <T> T uninterrupted(String operation, SqlEffect effect, Work<T> work) {
         return uninterrupted(call -> send(operation, effect, call, work));
     }
 
@@ -148,7 +148,7 @@ public final class TableConnections {
     public @Nullable Row lookUp(String operation, String name, Call call) throws InterruptedException {
         List<Row> rows = send(
                 operation,
-                Effect.NONE,
+                SqlEffect.NONE,
                 call,
                 (db, since) -> db.query(dialect.statements().texts().lookUp(), Row::new, name));
         return StoredLayout.knownRow(rows, dialect.store(), operation);
@@ -158,7 +158,7 @@ public final class TableConnections {
      * Runs the work when the call's lane has a free session, and retries while the database is busy, until the
      * deadline.
      */
-    public <T> T send(String operation, Effect effect, Call call, Work<T> work) throws InterruptedException {
+    public <T> T send(String operation, SqlEffect effect, Call call, Work<T> work) throws InterruptedException {
         long sleep = FIRST_SLEEP_NANOS;
         Backoff opening = new Backoff(FIRST_OPENING_SLEEP_NANOS, LONGEST_OPENING_SLEEP_NANOS);
         Busy busy = null;
@@ -188,7 +188,7 @@ public final class TableConnections {
     }
 
     /** Like {@link #send}, but returns empty instead of retrying. */
-    public <T> Optional<T> sendOnce(String operation, Effect effect, Call call, Work<T> work)
+    public <T> Optional<T> sendOnce(String operation, SqlEffect effect, Call call, Work<T> work)
             throws InterruptedException {
         try {
             return Optional.of(inLane(operation, effect, call, work, true));
@@ -197,7 +197,7 @@ public final class TableConnections {
         }
     }
 
-    private <T> T inLane(String operation, Effect effect, Call call, Work<T> work, boolean first)
+    private <T> T inLane(String operation, SqlEffect effect, Call call, Work<T> work, boolean first)
             throws InterruptedException {
         if (!call.lane.enter(call.deadline, () -> closed)) {
             throw closed
@@ -218,7 +218,7 @@ public final class TableConnections {
         }
     }
 
-    private <T> T attempt(String operation, Effect effect, Call call, Work<T> work, boolean first) {
+    private <T> T attempt(String operation, SqlEffect effect, Call call, Work<T> work, boolean first) {
         boolean sent = false;
         PreparedConnection db = null;
         boolean keep = false;
@@ -267,7 +267,7 @@ public final class TableConnections {
                     dialect,
                     operation,
                     e,
-                    sent && effect == Effect.WRITE && dialect.errors().mayHaveTakenEffect(e));
+                    sent && effect == SqlEffect.WRITE && dialect.errors().mayHaveTakenEffect(e));
         } finally {
             if (db != null) {
                 source.giveBack(db, keep);
@@ -301,7 +301,7 @@ public final class TableConnections {
         T run(Call call) throws InterruptedException;
     }
 
-    public enum Effect {
+    public enum SqlEffect {
         /** A read, or a write that never needs an undo. */
         NONE,
         WRITE

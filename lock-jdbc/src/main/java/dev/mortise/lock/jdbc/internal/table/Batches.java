@@ -13,7 +13,7 @@ import dev.mortise.lock.jdbc.internal.sql.Row;
 import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
 import dev.mortise.lock.jdbc.internal.sql.TableConnections;
 import dev.mortise.lock.jdbc.internal.sql.TableConnections.Call;
-import dev.mortise.lock.jdbc.internal.sql.TableConnections.Effect;
+import dev.mortise.lock.jdbc.internal.sql.TableConnections.SqlEffect;
 import dev.mortise.lock.jdbc.internal.sql.TableConnections.Work;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
@@ -84,7 +84,7 @@ final class Batches {
         IdentityHashMap<Request, Attempt> results = new IdentityHashMap<>();
         Call call = connections.forAcquireBatch(deadline);
         record Granted(List<Map.Entry<String, Long>> tokens, long since) {}
-        send(Effect.WRITE, call, (db, since) -> new Granted(statements().acquire(db, entries(open)), since))
+        send(SqlEffect.WRITE, call, (db, since) -> new Granted(statements().acquire(db, entries(open)), since))
                 .ifPresent(granted -> {
                     for (Map.Entry<String, Long> token : granted.tokens()) {
                         Request request = Objects.requireNonNull(open.remove(token.getKey()));
@@ -114,7 +114,7 @@ final class Batches {
         try {
             return refused.isEmpty()
                     ? List.of()
-                    : send(Effect.NONE, call, (db, since) -> statements().lookUp(db, entries(refused)))
+                    : send(SqlEffect.NONE, call, (db, since) -> statements().lookUp(db, entries(refused)))
                             .orElse(List.of());
         } catch (StoreFailure e) {
             return List.of();
@@ -127,7 +127,7 @@ final class Batches {
         boolean durable = requests.stream().anyMatch(Request::durable);
         IdentityHashMap<Request, Boolean> results = new IdentityHashMap<>();
         send(
-                        Effect.WRITE,
+                        SqlEffect.WRITE,
                         connections.forReleaseBatch(deadline),
                         (db, since) -> statements().release(db, entries(open), durable))
                 .orElse(List.of())
@@ -152,7 +152,7 @@ final class Batches {
      * Tries the work once, because its callers cannot be interrupted meanwhile. Returns empty if the database was busy or
      * rejected it, for which a single row may be to blame.
      */
-    private <T> Optional<T> send(Effect effect, Call call, Work<T> work) throws StoreFailure, InterruptedException {
+    private <T> Optional<T> send(SqlEffect effect, Call call, Work<T> work) throws StoreFailure, InterruptedException {
         try {
             return connections.sendOnce("a batch of calls", effect, call, work);
         } catch (LockStoreException e) {

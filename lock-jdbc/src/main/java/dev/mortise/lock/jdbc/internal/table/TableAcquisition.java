@@ -6,7 +6,7 @@ import dev.mortise.lock.jdbc.internal.sql.RowGuarantees;
 import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
 import dev.mortise.lock.jdbc.internal.sql.TableConnections;
 import dev.mortise.lock.jdbc.internal.sql.TableConnections.Call;
-import dev.mortise.lock.jdbc.internal.sql.TableConnections.Effect;
+import dev.mortise.lock.jdbc.internal.sql.TableConnections.SqlEffect;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -76,7 +76,7 @@ final class TableAcquisition {
         String acquire = recentlyReleased.remove(name)
                 ? dialect.statements().acquireAtOnce()
                 : dialect.statements().texts().acquire();
-        Optional<Grant> grant = connections.send(operation, Effect.WRITE, call, (db, since) -> {
+        Optional<Grant> grant = connections.send(operation, SqlEffect.WRITE, call, (db, since) -> {
             return Optional.ofNullable(dialect.statements().acquire(db, acquire, name, claim.owner(), leaseMillis))
                     .map(token -> claim.granted(Duration.ofMillis(leaseMillis), token, since));
         });
@@ -98,7 +98,7 @@ final class TableAcquisition {
         if (remaining > row.leaseMillis + 1) {
             // More than a lease remains, so the clock was set back. One lease from now is still after the holder's
             // deadline.
-            connections.send(operation, Effect.NONE, call, (db, since) -> {
+            connections.send(operation, SqlEffect.NONE, call, (db, since) -> {
                 dialect.statements().clamp(db, name, String.valueOf(row.owner));
                 return true;
             });
@@ -117,7 +117,7 @@ final class TableAcquisition {
         return connections.uninterrupted(call -> {
             Optional<Grant> grant = connections.send(
                     operation,
-                    Effect.WRITE,
+                    SqlEffect.WRITE,
                     call,
                     (db, since) -> Optional.ofNullable(
                                     dialect.statements().adopt(db, name, held, heir.owner(), leaseMillis))

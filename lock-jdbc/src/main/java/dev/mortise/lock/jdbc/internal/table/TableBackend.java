@@ -8,7 +8,7 @@ import dev.mortise.lock.jdbc.internal.sql.Row;
 import dev.mortise.lock.jdbc.internal.sql.ServerDialect;
 import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
 import dev.mortise.lock.jdbc.internal.sql.TableConnections;
-import dev.mortise.lock.jdbc.internal.sql.TableConnections.Effect;
+import dev.mortise.lock.jdbc.internal.sql.TableConnections.SqlEffect;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -106,7 +106,7 @@ public final class TableBackend implements LockBackend {
     @Override
     public Set<String> serverVersions() {
         return connections.uninterrupted(
-                "read the server version", Effect.NONE, (db, since) -> Set.of(db.serverVersion()));
+                "read the server version", SqlEffect.NONE, (db, since) -> Set.of(db.serverVersion()));
     }
 
     @Override
@@ -153,7 +153,7 @@ public final class TableBackend implements LockBackend {
                         call.deadline(),
                         () -> connections.send(
                                 "release " + name,
-                                Effect.WRITE,
+                                SqlEffect.WRITE,
                                 call,
                                 (db, since) -> durable
                                         ? dialect.statements().releaseDurably(db, name, claim.owner())

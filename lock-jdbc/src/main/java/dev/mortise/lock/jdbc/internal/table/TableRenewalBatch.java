@@ -7,7 +7,7 @@ import dev.mortise.lock.jdbc.internal.sql.Dialect;
 import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
 import dev.mortise.lock.jdbc.internal.sql.TableConnections;
 import dev.mortise.lock.jdbc.internal.sql.TableConnections.Call;
-import dev.mortise.lock.jdbc.internal.sql.TableConnections.Effect;
+import dev.mortise.lock.jdbc.internal.sql.TableConnections.SqlEffect;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Renewal;
 import java.sql.ResultSet;
@@ -111,7 +111,10 @@ final class TableRenewalBatch {
         List<Grant> grants = keys.stream().map(key -> grant(requested, key)).collect(Collectors.toList());
         String operation = "renew " + keys.size() + (keys.size() == 1 ? " lease" : " leases");
         List<Renewed> results = connections.send(
-                operation, Effect.WRITE, call, (db, since) -> question.on(db, grants, row -> new Renewed(row, since)));
+                operation,
+                SqlEffect.WRITE,
+                call,
+                (db, since) -> question.on(db, grants, row -> new Renewed(row, since)));
         for (Renewed result : results) {
             if (keys.remove(result.key)) {
                 Grant grant = grant(requested, result.key);
