@@ -559,9 +559,12 @@ class EtcdBackendTest {
             for (int i = 0; i < waits.size(); i++) {
                 Claim next = waits.get(i).get(60, TimeUnit.SECONDS);
                 if (i == 0) {
-                    assertThat(own.server.metric("etcd_debugging_mvcc_events_total") - events)
-                            .as("a key and a marker each")
-                            .isEqualTo(2 * QueueView.NEAR);
+                    // The server may notify the other clients after the first one has its grant.
+                    double sent = await().atMost(LONG)
+                            .until(
+                                    () -> own.server.metric("etcd_debugging_mvcc_events_total") - events,
+                                    count -> count >= 2 * QueueView.NEAR);
+                    assertThat(sent).as("a key and a marker each").isEqualTo(2 * QueueView.NEAR);
                 }
                 assertThat(waits.stream().filter(FutureTask::isDone)).hasSize(i + 1);
                 assertThat(clients.get(i).release(next)).isTrue();
@@ -740,9 +743,8 @@ class EtcdBackendTest {
     @Test
     void anAcquireThatArrivesAfterItsReleaseTakesNothing() throws Exception {
         try (EtcdStore own = new EtcdStore()) {
-            try (EtcdBackend backend = own.connect(Duration.ofSeconds(1), Map.of());
-                    EtcdBackend other =
-                            EtcdStore.connect("127.0.0.1:" + own.server.port(), Duration.ofSeconds(5), Map.of())) {
+            try (EtcdBackend backend = own.connect(Duration.ofSeconds(5), Map.of());
+                    EtcdBackend other = direct(own, EtcdStore.CALL_TIMEOUT)) {
                 Claim warm = claim("ghost");
                 grant(backend, warm);
                 backend.release(warm);

@@ -57,11 +57,11 @@ class EtcdFenceTest {
     }
 
     private LockBackend own() {
-        return EtcdLocks.over(client, "mortise", BackendContext.of(System::nanoTime, Duration.ofSeconds(5)));
+        return EtcdLocks.over(client, "mortise", BackendContext.of(System::nanoTime, EtcdStore.CALL_TIMEOUT));
     }
 
     private EtcdBackend direct() {
-        return EtcdStore.connect("127.0.0.1:" + server.port(), Duration.ofSeconds(5), Map.of());
+        return EtcdStore.connect("127.0.0.1:" + server.port(), EtcdStore.CALL_TIMEOUT, Map.of());
     }
 
     private boolean write(Cmp held, String value) throws Exception {

@@ -237,10 +237,11 @@ class PostgresAdvisoryTest extends StoreSuite<PostgresStore> {
     @Test
     void silentHolderLosesKeyAndRow() throws Exception {
         long before = System.nanoTime();
-        Grant grant = granted(client, claim("n", SHORT));
+        Duration lease = Duration.ofSeconds(3);
+        Grant grant = granted(client, claim("n", lease));
         assertThat(keyHolders("n")).isEqualTo(1);
         await().pollInterval(Duration.ofMillis(5)).until(() -> keyHolders("n") == 0);
-        assertThat(System.nanoTime() - before).isGreaterThan(SHORT.toNanos());
+        assertThat(System.nanoTime() - before).isGreaterThan(lease.toNanos());
         // An acquire without patience then succeeds.
         await().pollInterval(Duration.ofMillis(5))
                 .until(() -> acquire(rival, claim("n")).isPresent());

@@ -33,7 +33,7 @@ class TwoCopiesTest {
                                 .newInstance(),
                         uri.getMethod("parse", String.class, Map.class).invoke(null, "jdbc:sqlite:" + file, Map.of()),
                         context.getMethod("of", LongSupplier.class, Duration.class)
-                                .invoke(null, ticker, Duration.ofSeconds(3)));
+                                .invoke(null, ticker, TestStore.CALL_TIMEOUT));
     }
 
     private static URLClassLoader loader() {

@@ -394,7 +394,7 @@ class ScriptsTest {
             Grant grant = acquire(claim("name-" + i));
             backend.release(grant.claim());
         }
-        assertThat(store.server.info("clients").get("connected_clients")).isEqualTo("2");
+        await().untilAsserted(() -> assertThat(store.server.info("clients")).containsEntry("connected_clients", "2"));
         assertThat(backend.toString()).startsWith("redis://127.0.0.1:");
     }
 

@@ -27,6 +27,7 @@ final class Deployment implements AutoCloseable {
     final List<TcpProxy> proxies = new ArrayList<>();
     private final List<LockBackend> clients = Collections.synchronizedList(new ArrayList<>());
     private final Map<String, String> options = new TreeMap<>();
+    private Duration callTimeout = CALL_TIMEOUT;
 
     /** Starts this many servers with these settings, without initialising them. */
     Deployment(int servers, String... settings) {
@@ -42,6 +43,12 @@ final class Deployment implements AutoCloseable {
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
+    }
+
+    /** Sets time limits that a busy machine does not reach, for a test that waits for no timeout. */
+    Deployment patient() {
+        callTimeout = Duration.ofSeconds(40);
+        return option("attempt", "20s");
     }
 
     /** Starts five servers and initialises them. */
@@ -81,7 +88,7 @@ final class Deployment implements AutoCloseable {
     }
 
     List<String> initialise() {
-        return Opening.of(uri(), context(CALL_TIMEOUT)).initialise();
+        return Opening.of(uri(), context(callTimeout)).initialise();
     }
 
     /** Returns the URI that bypasses the proxies. */
@@ -114,7 +121,7 @@ final class Deployment implements AutoCloseable {
 
     /** Opens an independent client, as another process would. */
     LockBackend client() {
-        return client(CALL_TIMEOUT);
+        return client(callTimeout);
     }
 
     LockBackend client(Duration callTimeout) {

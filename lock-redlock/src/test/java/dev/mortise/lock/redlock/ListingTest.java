@@ -15,7 +15,8 @@ class ListingTest {
     /** Exactly the claims of a majority are listed, over scans of different lengths and with a minority down. */
     @Test
     void majorityDecides() {
-        try (Deployment five = Deployment.five()) {
+        try (Deployment five = new Deployment(5).patient()) {
+            five.initialise();
             LockBackend client = five.client();
             for (RedisServer server : five.servers.subList(0, 3)) {
                 server.ask("EVAL", FILL, "0", StoredLayout.lock("held"), "2500");

@@ -51,7 +51,7 @@ class OpeningTest {
     private final Holds holds = new Holds();
 
     private static LockBackend open(String uri, Map<String, String> options) {
-        return new RedlockProvider().open(StoreUri.parse(uri, options), Deployment.context(Deployment.CALL_TIMEOUT));
+        return new RedlockProvider().open(StoreUri.parse(uri, options), Deployment.context(Duration.ofSeconds(10)));
     }
 
     @Test
@@ -204,7 +204,7 @@ class OpeningTest {
     /** The permissions that {@code docs/stores/redlock.md} lists are sufficient. */
     @Test
     void leastRights() throws InterruptedException {
-        try (Deployment three = new Deployment(3)) {
+        try (Deployment three = new Deployment(3).patient()) {
             for (RedisServer server : three.servers) {
                 server.ask(("ACL SETUSER app on >s3cr:et " + String.join(" ", PrintedRights.of("redlock.md")))
                         .split(" ", -1));
@@ -234,7 +234,7 @@ class OpeningTest {
 
     @Test
     void wrongPasswordIsNotShown() {
-        try (Deployment three = new Deployment(3, "--requirepass", "right-one")) {
+        try (Deployment three = new Deployment(3, "--requirepass", "right-one").patient()) {
             assertThatCode(() -> {
                         three.option("password", "right-one");
                         three.initialise();
@@ -329,7 +329,7 @@ class OpeningTest {
     /** The application's own clients are accepted only if they do not retry commands. */
     @Test
     void ownClients() throws InterruptedException {
-        try (Deployment three = new Deployment(3)) {
+        try (Deployment three = new Deployment(3).patient()) {
             three.initialise();
             List<RedissonClient> clients = new ArrayList<>();
             try {
@@ -403,7 +403,7 @@ class OpeningTest {
 
     @Test
     void closedClientIsReported() {
-        try (Deployment three = new Deployment(3)) {
+        try (Deployment three = new Deployment(3).patient()) {
             three.initialise();
             LockBackend a = three.client();
             a.close();

@@ -27,7 +27,7 @@ class StorageTest {
     /** These two names are in one group. */
     private static final List<String> NEIGHBOURS = List.of("a", "a1033");
 
-    private final Deployment three = new Deployment(3);
+    private final Deployment three = new Deployment(3).patient();
     private final RedisServer server = three.servers.get(0);
 
     /** The clock that {@link #accepts} shows to the scripts. */

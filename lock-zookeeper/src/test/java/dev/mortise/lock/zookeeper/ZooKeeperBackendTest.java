@@ -80,7 +80,7 @@ class ZooKeeperBackendTest {
     }
 
     private ZooKeeperBackend open() {
-        ZooKeeperBackend backend = store.connect();
+        ZooKeeperBackend backend = store.connect(CALL_TIMEOUT);
         opened.add(backend);
         return backend;
     }
@@ -383,13 +383,14 @@ class ZooKeeperBackendTest {
     @Test
     void unusedSessionIsClosed() throws Exception {
         try (ZooKeeperBackend backend =
-                ZooKeeperStore.connect(store.server.connectString(), Duration.ofSeconds(1), ZooKeeperStore.OPTIONS)) {
-            Claim claim = claim(name(), Duration.ofMillis(800));
+                ZooKeeperStore.connect(store.server.connectString(), CALL_TIMEOUT, ZooKeeperStore.OPTIONS)) {
+            // A session counts as unused after its lease or the call timeout, whichever is longer.
+            Claim claim = claim(name(), CALL_TIMEOUT);
             granted(backend, claim);
             assertThat(contents(backend)).isEqualTo("claims 1, sessions 1");
             backend.release(claim);
             await().atMost(LONGEST).until(() -> contents(backend).equals("claims 0, sessions 0"));
-            Claim next = claim(name(), Duration.ofMillis(800));
+            Claim next = claim(name(), CALL_TIMEOUT);
             granted(backend, next);
             assertThat(backend.release(next)).isTrue();
         }

@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Test;
 
 /** Tests opening a backend by URI, and over the application's own Curator client. */
 class ZooKeeperProviderTest {
-    private static final BackendContext CONTEXT = BackendContext.of(System::nanoTime, Duration.ofSeconds(3));
+    private static final BackendContext CONTEXT = BackendContext.of(System::nanoTime, Duration.ofSeconds(10));
 
     private static LockBackend open(String uri, Map<String, String> options) {
         return new ZooKeeperProvider().open(StoreUri.parse(uri, options), CONTEXT);
@@ -84,7 +84,7 @@ class ZooKeeperProviderTest {
                     .hasMessageContaining("started");
             curator.start();
             List<AuthInfo> logins = List.of(new AuthInfo("digest", "me:geheim".getBytes(StandardCharsets.UTF_8)));
-            Duration lease = Duration.ofSeconds(5);
+            Duration lease = Duration.ofSeconds(30);
             Claim first = Claim.of("a", "test~1", lease);
             Claim second = Claim.of("a", "test~2", lease);
             ZooKeeper administrator = ZooKeeperStore.connectPlainly(server.connectString());

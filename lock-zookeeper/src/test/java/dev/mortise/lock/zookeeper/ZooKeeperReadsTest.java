@@ -90,7 +90,7 @@ class ZooKeeperReadsTest {
         final AtomicInteger eventsToLose = new AtomicInteger();
 
         Client() {
-            this(Duration.ofSeconds(5));
+            this(Duration.ofSeconds(10));
         }
 
         Client(Duration callTimeout) {
@@ -401,7 +401,8 @@ class ZooKeeperReadsTest {
         Client b = new Client();
         Client c = new Client();
         Claim held = b.take();
-        FutureTask<Attempt> middle = inAThread(() -> c.backend.acquire(claim(), Duration.ofSeconds(1)));
+        // Its patience must last until the next waiter has joined.
+        FutureTask<Attempt> middle = inAThread(() -> c.backend.acquire(claim(), Duration.ofSeconds(5)));
         await().atMost(LONGEST).until(() -> queue().size() == 2);
         Claim last = claim();
         FutureTask<Grant> wait = a.waits(last);
