@@ -41,8 +41,12 @@
 
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
-    <!-- The limit on test JVMs for the whole build, which tests one module at a time. More cause timeouts on two cores. -->
+    <!-- The limit on test JVMs for one module. More cause timeouts on two cores. -->
     <mortise.forks>3</mortise.forks>
+    <!-- A hung test fails the build when its JVM has run for this long. -->
+    <mortise.fork-timeout-seconds>2400</mortise.fork-timeout-seconds>
+    <!-- The module before this one in its lane; see the profile lanes. -->
+    <mortise.runs-after>mortise-bom</mortise.runs-after>
     <!-- The first tier. The profiles only-one-module, faults and thorough are the others; see CONTRIBUTING.md. -->
     <mortise.tier>first</mortise.tier>
     <excludedGroups>real-time,slow,thorough</excludedGroups>
@@ -516,8 +520,7 @@
             <runOrder>reversealphabetical</runOrder>
             <!-- Test JVMs are short-lived and mostly wait. Without C2, lock-api's tests use half the CPU time. -->
             <argLine>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC ${argLine}</argLine>
-            <!-- A hung test fails the build after this time. -->
-            <forkedProcessTimeoutInSeconds>2400</forkedProcessTimeoutInSeconds>
+            <forkedProcessTimeoutInSeconds>${mortise.fork-timeout-seconds}</forkedProcessTimeoutInSeconds>
             <systemPropertyVariables>
               <mortise.tier>${mortise.tier}</mortise.tier>
               <mortise.tck.skip-load>${mortise.tck.skip-load}</mortise.tck.skip-load>
@@ -881,7 +884,28 @@
         <mortise.tck.schedules>12</mortise.tck.schedules>
         <mortise.tck.idle>65</mortise.tck.idle>
         <mortise.simulation.scale>8</mortise.simulation.scale>
+        <mortise.fork-timeout-seconds>4800</mortise.fork-timeout-seconds>
       </properties>
+    </profile>
+    <profile>
+      <!-- With -T2, Maven tests the stores in two lanes: Redis and JDBC, whose tests mostly sleep, beside etcd, MongoDB,
+           ZooKeeper and Redlock, whose clusters must not run together. The dependency only orders the modules. -->
+      <id>lanes</id>
+      <dependencies>
+        <dependency>
+          <groupId>dev.mortise</groupId>
+          <artifactId>${mortise.runs-after}</artifactId>
+          <version>${project.version}</version>
+          <type>pom</type>
+          <scope>test</scope>
+          <exclusions>
+            <exclusion>
+              <groupId>*</groupId>
+              <artifactId>*</artifactId>
+            </exclusion>
+          </exclusions>
+        </dependency>
+      </dependencies>
     </profile>
     <profile>
       <!-- The published artifacts. Use it with -Dmortise.quick, which builds no test jars. -->

@@ -16,6 +16,7 @@
 
   <properties>
     <mortise.javadoc-on-class-path>false</mortise.javadoc-on-class-path>
+    <mortise.runs-after>lock-redis</mortise.runs-after>
   </properties>
 
   <dependencies>
