@@ -37,7 +37,7 @@ public final class ConformanceTable {
             return SHORT_REQUESTED || !full.isIncluded();
         }
 
-        private boolean usesOwnClient() {
+        boolean usesOwnClient() {
             return store.contains(OwnClientStore.OVER);
         }
 

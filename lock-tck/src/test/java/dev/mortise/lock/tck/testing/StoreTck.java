@@ -7,6 +7,7 @@ import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
 import dev.mortise.lock.tck.LockTck;
 import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.run.Settings;
 import java.io.IOException;
 import java.lang.reflect.Method;
 import java.nio.file.Files;
@@ -56,9 +57,23 @@ public abstract class StoreTck extends LockTck {
      * store, and before it writes the report.
      */
     static final class AroundRun implements BeforeAllCallback, AfterAllCallback {
+        private static final String SCENARIOS = "mortise.tck.scenarios";
+        private static final int SCENARIOS_REQUESTED = Integer.getInteger(SCENARIOS, Settings.SCENARIOS);
+
+        /** A row over an application's client repeats another row's protocol, so CI's number is enough in any tier. */
+        private static final int MOST_SCENARIOS_OVER_CLIENT = 20;
+
         @Override
         public void beforeAll(ExtensionContext context) {
-            setShortRun(ConformanceTable.rowOf(context.getRequiredTestClass()).runsShort());
+            ConformanceTable.Row row = ConformanceTable.rowOf(context.getRequiredTestClass());
+            setShortRun(row.runsShort());
+            if (row.usesOwnClient()) {
+                setScenarios(Math.min(SCENARIOS_REQUESTED, MOST_SCENARIOS_OVER_CLIENT));
+            }
+        }
+
+        private static void setScenarios(int count) {
+            System.setProperty(SCENARIOS, String.valueOf(count));
         }
 
         private static void setShortRun(boolean value) {
@@ -69,6 +84,7 @@ public abstract class StoreTck extends LockTck {
         public void afterAll(ExtensionContext context) throws IOException {
             boolean shortRun = isShortRun();
             setShortRun(ConformanceTable.SHORT_REQUESTED);
+            setScenarios(SCENARIOS_REQUESTED);
             if (context.getExecutionException().isEmpty() && System.getProperty("mortise.tck.replay") == null) {
                 Path report = Path.of(
                         "target", "lock-tck", context.getRequiredTestClass().getName() + ".json");
