@@ -891,6 +891,10 @@
       <!-- With -T2, Maven tests the stores in two lanes: Redis and JDBC, whose tests mostly sleep, beside etcd, MongoDB,
            ZooKeeper and Redlock, whose clusters must not run together. The dependency only orders the modules. -->
       <id>lanes</id>
+      <properties>
+        <!-- Two modules with three JVMs each overload two cores. The modules that run nearly alone override this. -->
+        <mortise.forks>2</mortise.forks>
+      </properties>
       <dependencies>
         <dependency>
           <groupId>dev.mortise</groupId>

@@ -15,6 +15,7 @@
   <description>mortise: run a command while holding a lock.</description>
 
   <properties>
+    <mortise.forks>3</mortise.forks>
     <!-- `release` is off, because it disables -XDignore.symbol.file below. -->
     <maven.compiler.release/>
     <maven.compiler.source>17</maven.compiler.source>
