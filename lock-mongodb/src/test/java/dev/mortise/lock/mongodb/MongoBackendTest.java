@@ -21,6 +21,7 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.LogLines;
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -53,7 +54,8 @@ class MongoBackendTest {
     private final MongoCollection<Document> documents = MongoStore.locksIn(SERVER);
 
     @AutoClose
-    private final LockBackend backend = MongoLocks.over(SERVER.admin().getDatabase("mortise"));
+    private final LockBackend backend = MongoLocks.over(
+            SERVER.admin().getDatabase("mortise"), BackendContext.of(System::nanoTime, Duration.ofSeconds(30)));
 
     private Grant grant(String name) throws InterruptedException {
         return backend.acquire(Holds.claim(name, LONG), Duration.ZERO).grant().orElseThrow();
