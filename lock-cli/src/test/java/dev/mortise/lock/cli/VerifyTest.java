@@ -1,0 +1,100 @@
+package dev.mortise.lock.cli;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.mortise.lock.Slow;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+/** Runs {@code ./verify} with this project's POM on two small modules, of which the second depends on the first. */
+@Slow("tests the build, not the product")
+class VerifyTest extends CommandTest {
+    private static final String PASSES = "";
+    private static final String FAILS = "throw new AssertionError();";
+
+    @BeforeEach
+    void createProject() throws IOException {
+        Files.copy(Path.of("../verify"), folder.resolve("verify"));
+        write("bom/pom.xml", Files.readString(Path.of("../bom/pom.xml")));
+        String pom = Files.readString(Path.of("../pom.xml"))
+                .replaceAll("<module>(?!bom<).*</module>", "")
+                .replaceFirst("</modules>", "<module>first</module><module>second</module></modules>")
+                .replaceFirst("(<mortise.fork-timeout-seconds>)\\d+", "$120");
+        write("pom.xml", pom);
+        String version = pom.split("</?version>", 3)[1];
+        String module = """
+                <project><modelVersion>4.0.0</modelVersion>
+                  <parent><groupId>dev.mortise</groupId><artifactId>mortise</artifactId><version>%s</version></parent>
+                  <artifactId>%s</artifactId><dependencies>%s</dependencies>
+                </project>""";
+        write("first/pom.xml", module.formatted(version, "first", ""));
+        String first = "<dependency><groupId>dev.mortise</groupId><artifactId>first</artifactId><version>" + version
+                + "</version></dependency>";
+        write("second/pom.xml", module.formatted(version, "second", first));
+    }
+
+    private void write(String file, String text) throws IOException {
+        Files.createDirectories(folder.resolve(file).getParent());
+        Files.writeString(folder.resolve(file), text);
+    }
+
+    private void tests(String first, String second) throws IOException {
+        String test = "package my; class %s { @org.junit.jupiter.api.Test void works() throws Exception { %s } }";
+        write("first/src/test/java/my/FirstTest.java", test.formatted("FirstTest", first));
+        write("second/src/test/java/my/SecondTest.java", test.formatted("SecondTest", second));
+    }
+
+    private Mortise shell(String command) throws Exception {
+        ProcessBuilder builder = processes.track(new ProcessBuilder("sh", "-c", command));
+        builder.directory(folder.toFile()).environment().put("JAVA_HOME", System.getProperty("java.home"));
+        Mortise run = Mortise.start(folder, builder);
+        assertThat(run.process.waitFor(5, TimeUnit.MINUTES)).as(run::out).isTrue();
+        return run;
+    }
+
+    @Test
+    void listsEveryFailureOfThisRunWithItsCommand() throws Exception {
+        tests(FAILS, "throw new IllegalStateException();");
+        Mortise failed = shell("sh verify");
+        assertThat(failed.exit()).isOne();
+        assertThat(failed.err()).contains("FirstTest: works", "SecondTest: works");
+
+        String command = failed.err()
+                .lines()
+                .filter(line -> line.contains("-pl second"))
+                .findAny()
+                .orElseThrow();
+        Mortise rerun = shell(command);
+        assertThat(rerun.exit()).isOne();
+        assertThat(rerun.out()).contains("Running my.SecondTest").doesNotContain("Running my.FirstTest");
+
+        Mortise plain = shell("mvn -B verify");
+        assertThat(plain.exit()).isOne();
+        assertThat(plain.out()).doesNotContain("Running my.SecondTest");
+
+        // The report of the deleted test remains.
+        tests(PASSES, PASSES);
+        Mortise passed = shell("rm second/src/test/java/my/* second/target/test-classes/my/*; sh verify");
+        assertThat(passed.exit()).as(passed.err()).isZero();
+    }
+
+    @Test
+    void aCrashFailsTheRun() throws Exception {
+        tests("Runtime.getRuntime().halt(0);", PASSES);
+        Mortise run = shell("sh verify");
+        assertThat(run.exit()).isOne();
+        assertThat(run.err()).contains("FirstTest: (crashed or timed out)", "-pl first");
+    }
+
+    @Test
+    void aTimeoutFailsTheRun() throws Exception {
+        tests(PASSES, "Thread.sleep(Long.MAX_VALUE);");
+        Mortise run = shell("sh verify");
+        assertThat(run.exit()).isOne();
+        assertThat(run.err()).contains("SecondTest: (crashed or timed out)", "-pl second");
+    }
+}
