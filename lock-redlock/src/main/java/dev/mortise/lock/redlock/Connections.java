@@ -8,7 +8,6 @@ import io.netty.channel.socket.nio.NioDatagramChannel;
 import io.netty.resolver.dns.DnsAddressResolverGroup;
 import io.netty.resolver.dns.DnsServerAddressStreamProviders;
 import io.netty.util.HashedWheelTimer;
-import io.netty.util.Timer;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
@@ -30,10 +29,6 @@ final class Connections implements AutoCloseable {
 
     private final DnsAddressResolverGroup resolver =
             new DnsAddressResolverGroup(NioDatagramChannel.class, DnsServerAddressStreamProviders.platformDefault());
-
-    Timer timer() {
-        return timer;
-    }
 
     /** Returns the protocol's timer. Its tasks run on the timer's thread, so they must be short. */
     Alarm alarm() {

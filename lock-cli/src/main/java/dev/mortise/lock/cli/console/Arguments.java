@@ -34,10 +34,6 @@ public final class Arguments {
         return new Arguments(decoded, isPlain(decoded) ? NONE : ofThisProcess(decoded));
     }
 
-    public static Arguments of(String[] decoded, byte[][] raw) {
-        return new Arguments(decoded, raw);
-    }
-
     /** The command that runs this line in the user's shell, as {@code flock -c} does. */
     public static Arguments forShell(String line) throws Failure {
         return new Arguments(
