@@ -15,6 +15,8 @@
   <description>mortise: run a command while holding a lock.</description>
 
   <properties>
+    <!-- These tests are bound by the CPU, so they run alone, at the end. -->
+    <mortise.runs-after>integrations-acceptance</mortise.runs-after>
     <mortise.forks>3</mortise.forks>
     <!-- `release` is off, because it disables -XDignore.symbol.file below. -->
     <maven.compiler.release/>

@@ -9,7 +9,7 @@ import java.util.List;
 
 /** An {@link Application} in its own JVM. */
 final class ApplicationProcess implements AutoCloseable {
-    private static final Duration LIMIT = Duration.ofMinutes(1);
+    private static final Duration LIMIT = Duration.ofMinutes(2);
 
     private final ChildJvm jvm;
 

@@ -433,7 +433,8 @@ class MixedReleaseTest {
                 List.of(own(new RedisSentinels(1, null, null)).uri().orElseThrow());
             case REDIS_CLUSTER -> List.of(own(new RedisCluster()).uri().orElseThrow());
             case REDLOCK -> List.of("redlock://" + redis() + "," + redis() + "," + redis());
-            case MONGODB -> List.of(own(MongoServer.primary()).uri());
+            // Hundreds of threads call at once, so this has nearly the longest timeout that the default lease allows.
+            case MONGODB -> List.of(own(MongoServer.primary()).uri(), "call-timeout=7s");
             case ETCD -> List.of("etcd://127.0.0.1:" + own(new EtcdServer()).port());
             case ZOOKEEPER ->
                 List.of("zookeeper://" + own(new ZooKeeperServer()).connectString() + "/app");
