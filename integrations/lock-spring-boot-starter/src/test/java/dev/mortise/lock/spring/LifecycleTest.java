@@ -68,7 +68,7 @@ class LifecycleTest extends Fixture {
     private ApplicationContextRunner onSqlite() {
         return starter()
                 .withPropertyValues(
-                        "mortise.uri=jdbc:sqlite:" + folder.resolve("locks.db"), "mortise.options.call-timeout=10s");
+                        "mortise.uri=jdbc:sqlite:" + folder.resolve("locks.db"), "mortise.options.call-timeout=7s");
     }
 
     @Test
