@@ -68,7 +68,7 @@ class VerifyTest extends CommandTest {
                 .filter(line -> line.contains("-pl second"))
                 .findAny()
                 .orElseThrow();
-        Mortise rerun = shell(command);
+        Mortise rerun = shell(command + " -B");
         assertThat(rerun.exit()).isOne();
         assertThat(rerun.out()).contains("Running my.SecondTest").doesNotContain("Running my.FirstTest");
 
