@@ -10,7 +10,6 @@ import dev.mortise.lock.tck.internal.model.Event.Outcome;
 import dev.mortise.lock.tck.internal.model.History;
 import dev.mortise.lock.tck.internal.model.History.Finding;
 import dev.mortise.lock.tck.internal.model.Rule;
-import dev.mortise.lock.tck.internal.rules.faults.FaultRun;
 import dev.mortise.lock.tck.internal.scenario.Scenario;
 import dev.mortise.lock.tck.internal.scenario.Step;
 import java.time.Duration;
@@ -51,7 +50,7 @@ public final class Findings {
     private int generatedSchedules;
     private long killedClients;
 
-    /** How often each fault was injected in a {@link FaultRun}. */
+    /** How often each fault was injected by the tests of chapter 6. */
     private final Map<Fault, Integer> caused = new EnumMap<>(Fault.class);
 
     /** Harm observed under events that the backend does not declare to survive. */
