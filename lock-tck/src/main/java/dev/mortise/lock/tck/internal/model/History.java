@@ -3,9 +3,11 @@ package dev.mortise.lock.tck.internal.model;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.EnumMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Set;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
@@ -17,6 +19,8 @@ public final class History {
     private final List<Finding> seen = new ArrayList<>();
     private final Map<Rule, Integer> tries = new EnumMap<>(Rule.class);
 
+    private final Set<String> failedCalls = new HashSet<>();
+    private int step;
     private @Nullable Event wrong;
 
     /** When the step {@code check} began. */
@@ -34,6 +38,16 @@ public final class History {
     /** Records the exception of a call that got no response. Only the last one per operation is kept. */
     public synchronized void unanswered(Event.Op op, String what) {
         unanswered.put(op, what);
+        failedCalls.add(step + " " + op);
+    }
+
+    public synchronized void nextStep() {
+        step++;
+    }
+
+    /** The step and the operation of each call that got no response. A timeout seldom hits the same call of a replay. */
+    public synchronized Set<String> failedCalls() {
+        return new HashSet<>(failedCalls);
     }
 
     public synchronized Map<Event.Op, String> unanswered() {

@@ -334,7 +334,7 @@ final class ProcessPlayer {
             history.tried(rule);
             String response = response(each.getValue(), ClientProcess.NO_RESPONSE_FACTOR * wait + longest.toNanos());
             if (!faulty && response != null && response.startsWith("transient ")) {
-                throw new Processes.TooSlow(lease);
+                throw new Processes.TooSlow(lease, response);
             }
             if (response == null || !response.equals("granted")) {
                 history.broken(new Finding(

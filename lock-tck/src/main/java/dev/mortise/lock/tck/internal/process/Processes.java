@@ -43,6 +43,7 @@ public final class Processes implements AutoCloseable {
     private final AtomicInteger files = new AtomicInteger();
     private final @Nullable ProcessClient[] members = new ProcessClient[Scenario.CLIENTS];
     private @Nullable CompletableFuture<ProcessClient> spare;
+    private volatile boolean closed;
     private CompletableFuture<Void> archiving = CompletableFuture.completedFuture(null);
 
     /** All started processes. They must be killed explicitly, because a paused one cannot notice its parent's exit. */
@@ -54,9 +55,9 @@ public final class Processes implements AutoCloseable {
     public static final class TooSlow extends IOException {
         private static final long serialVersionUID = 1;
 
-        public TooSlow(Duration lease) {
+        public TooSlow(Duration lease, String seen) {
             super("the store or the machine is too slow for the client processes, whose call timeout is "
-                    + lease.toMillis() / 4 + " ms; raise mortise.tck.scale");
+                    + lease.toMillis() / 4 + " ms (" + seen + "); raise mortise.tck.scale");
         }
     }
 
@@ -188,14 +189,14 @@ public final class Processes implements AutoCloseable {
 
     /**
      * Starts a process, with retries. The store accepted the kit's own clients, so a failure to connect may only mean
-     * that a cold JVM on a busy machine timed out.
+     * that a cold JVM on a busy machine timed out. If the driver's own exception says so, the process exits at startup.
      *
      * @param launcher the words before {@code java} in the command
      */
     ProcessClient start(List<String> launcher, List<String> jvmOptions) throws IOException {
         List<String> options = new ArrayList<>(jvmOptions);
         options.addAll(ClassArchive.INSTANCE.clientOptions());
-        return Retries.on(LockStoreException.class, (e, attempts) -> attempts < 3)
+        return Retries.on(Exception.class, (e, attempts) -> attempts < 3 && !closed)
                 .call(() -> startOnce(launcher, options));
     }
 
@@ -262,7 +263,10 @@ public final class Processes implements AutoCloseable {
         }
         if (line.startsWith("unavailable ")) {
             process.destroyForcibly();
-            String[] words = line.split(" ", 3);
+            String[] words = line.split(" ", 4);
+            if (Boolean.parseBoolean(words[3]) && !lease.isZero()) {
+                throw new TooSlow(lease, text(words[2]));
+            }
             throw new LockStoreException(
                     text(words[1]),
                     "a client process could not connect: " + text(words[2]),
@@ -306,6 +310,7 @@ public final class Processes implements AutoCloseable {
 
     @Override
     public void close() throws IOException, InterruptedException {
+        closed = true;
         CompletableFuture<ProcessClient> last = spare;
         if (last != null) {
             // Wait for the spare, so that no process starts after the others are killed.

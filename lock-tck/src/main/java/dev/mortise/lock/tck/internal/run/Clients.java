@@ -1,6 +1,7 @@
 package dev.mortise.lock.tck.internal.run;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Retries;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
@@ -50,16 +51,13 @@ public final class Clients {
             List<LockBackend> clients,
             @Nullable Faults faults) {}
 
-    /** Connects, and once more after a failure that may be a timeout of a busy machine. */
+    /** Connects, and retries after a failure that may be a timeout of a busy machine. */
     public static LockBackend connect(Supplier<LockBackend> connect) {
-        try {
-            return connect.get();
-        } catch (RuntimeException e) {
-            if (e instanceof LockStoreException known && !known.isTransient()) {
-                throw e;
-            }
-            return connect.get();
-        }
+        return Retries.on(
+                        RuntimeException.class,
+                        (e, attempts) ->
+                                attempts < 4 && (Timeouts.isTransient(e) || !(e instanceof LockStoreException)))
+                .call(connect::get);
     }
 
     public Guarantees guarantees() {

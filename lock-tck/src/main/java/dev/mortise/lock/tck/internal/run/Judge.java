@@ -23,6 +23,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -46,10 +47,11 @@ record Judge(
         }
         RawPlayer player = player(scenario, lease, at);
         History history = confirmed(player.play(), scenario, lease, at);
-        if (scenario.find(Kind.NAMES).isPresent()) {
+        boolean answered = history.unanswered().isEmpty();
+        if (answered && scenario.find(Kind.NAMES).isPresent()) {
             List.of(Rule.R1_3, Rule.R1_4).forEach(history::tried);
         }
-        if (scenario.find(Kind.OWNERS).isPresent()) {
+        if (answered && scenario.find(Kind.OWNERS).isPresent()) {
             history.tried(Rule.R2_7);
         }
         Verdict verdict = check(history);
@@ -60,7 +62,9 @@ record Judge(
             if (first.isPresent()
                     && scenario.find(kind).isPresent()
                     && !fails(scenario.without(kind), lease, at)
-                    && fails(scenario, lease, at)) {
+                    && (verdict.findings().isEmpty()
+                            ? throwsAgain(scenario, history, lease, at)
+                            : !replay(scenario, lease, at).isEmpty())) {
                 Rule rule = kind == Kind.NAMES
                         ? ruleOfNames(first.get().rule())
                         : kind == Kind.OWNERS ? Rule.R2_7 : Rule.R3_11;
@@ -98,6 +102,19 @@ record Judge(
             case R9_8, R9_9, R9_15 -> broken;
             default -> Rule.R1_3;
         };
+    }
+
+    /** Whether one of the calls that threw does so in three replays too. */
+    boolean throwsAgain(Scenario scenario, History first, Duration lease, Place at) throws InterruptedException {
+        Set<String> calls = first.failedCalls();
+        for (int again = 0; again < 3 && !calls.isEmpty(); again++) {
+            calls.retainAll(player(scenario, lease, at).play().failedCalls());
+        }
+        return !calls.isEmpty();
+    }
+
+    private List<Finding> replay(Scenario scenario, Duration lease, Place at) throws InterruptedException {
+        return check(player(scenario, lease, at).play()).findings();
     }
 
     private boolean fails(Scenario scenario, Duration lease, Place at) throws InterruptedException {

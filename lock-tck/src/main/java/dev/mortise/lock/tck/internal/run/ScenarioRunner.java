@@ -331,7 +331,7 @@ public final class ScenarioRunner implements AutoCloseable {
     public @Nullable Failure recurringException() throws Exception {
         clients.close();
         for (Failure suspect : findings.suspects()) {
-            if (again(suspect.scenario(), suspect).verdict().breaks(Rule.R0_4)) {
+            if (judge.throwsAgain(suspect.scenario(), suspect.history(), suspect.lease(), clients.here())) {
                 return suspect;
             }
         }
@@ -408,7 +408,7 @@ public final class ScenarioRunner implements AutoCloseable {
                 }
             }
         }
-        throw new Processes.TooSlow(lease);
+        throw new Processes.TooSlow(lease, "five acquires took about that long, or longer");
     }
 
     private @Nullable Schedules schedules() throws IOException {

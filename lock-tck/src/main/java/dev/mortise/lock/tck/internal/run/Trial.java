@@ -32,6 +32,7 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The fixture for the dedicated test of one rule: clients, lock names, time limits and common calls. Thread-safe.
@@ -58,6 +59,11 @@ public final class Trial implements AutoCloseable {
     private final Store store;
     private final Settings settings;
     private final Guarantees guarantees;
+
+    /** Whether a call has timed out, which can explain any failure but {@link #twoHolders}. */
+    volatile boolean timedOut;
+
+    volatile @Nullable String twoHolders;
 
     Trial(Trials trials) {
         this.trials = trials;
@@ -160,8 +166,12 @@ public final class Trial implements AutoCloseable {
         }
     }
 
-    /** A backend that closes with the trial. */
+    /** A backend that closes with the trial, and retries as {@link Timeouts} does. */
     public LockBackend connect() {
+        return Timeouts.retrying(connectWithoutRetries(), () -> timedOut = true);
+    }
+
+    public LockBackend connectWithoutRetries() {
         LockBackend backend = Clients.connect(store::connect);
         closeLater(backend);
         return backend;
@@ -273,7 +283,7 @@ public final class Trial implements AutoCloseable {
     }
 
     /**
-     * Returns the failure for a step that a slow machine can spoil. The rule is then run once more, as after a timeout.
+     * Returns the failure for a step that a slow machine can spoil. The rule is then run again, as after a timeout.
      */
     public static LockStoreException unconfirmed(String step) {
         return LockStoreException.transientFailure(
@@ -286,6 +296,14 @@ public final class Trial implements AutoCloseable {
 
     public static void require(boolean condition, String failure) {
         if (!condition) {
+            throw new AssertionError(failure);
+        }
+    }
+
+    /** As {@link #require}, for a failure that shows two holders. No retry of the trial discards it. */
+    public void requireOneHolder(boolean condition, String failure) {
+        if (!condition) {
+            twoHolders = failure;
             throw new AssertionError(failure);
         }
     }

@@ -13,6 +13,9 @@ import java.util.concurrent.ExecutionException;
 
 /** Runs the dedicated tests of single rules on one store. */
 public record Trials(Store store, Settings settings, Clients clients, ProxyControls controls) {
+    /** How often a trial runs, at most, while its calls time out. */
+    private static final int RUNS = 5;
+
     /** The test of one rule. It reports a violation by throwing {@link AssertionError}. */
     public interface Body {
         /** Returns how many cases it tried. */
@@ -35,8 +38,7 @@ public record Trials(Store store, Settings settings, Clients clients, ProxyContr
     }
 
     public RuleResult judge(Rule rule, Body body) throws InterruptedException {
-        // On a busy machine, one call to a healthy store may time out. In chapter 8, that call is the subject.
-        for (int runsLeft = rule.scope == Rule.Scope.ROUTINE ? 0 : 1; ; runsLeft--) {
+        for (int runs = 1; ; runs++) {
             Trial trial = open();
             try (trial) {
                 return RuleResult.passed(rule, body.run(trial));
@@ -46,7 +48,12 @@ public record Trials(Store store, Settings settings, Clients clients, ProxyContr
                 return RuleResult.skipped(rule, String.valueOf(e.getMessage()));
             } catch (Exception | AssertionError e) {
                 Throwable thrown = e instanceof ExecutionException ? e.getCause() : e;
-                if (thrown instanceof AssertionError || runsLeft == 0) {
+                int most = trial.timedOut || Timeouts.isTransient(thrown)
+                        ? RUNS
+                        : thrown instanceof AssertionError ? 1 : 2;
+                thrown = trial.twoHolders == null ? thrown : new AssertionError(trial.twoHolders);
+                // In chapter 8, a call that times out is the subject.
+                if (runs >= most || trial.twoHolders != null || rule.scope == Rule.Scope.ROUTINE) {
                     String seen =
                             thrown instanceof AssertionError broken ? broken.getMessage() : "a call threw " + thrown;
                     return failed(

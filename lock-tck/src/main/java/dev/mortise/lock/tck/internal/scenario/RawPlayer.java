@@ -133,6 +133,7 @@ public final class RawPlayer {
                             % observer.clients().size());
                 }
                 before = step;
+                history.nextStep();
             }
         } finally {
             try {

@@ -25,6 +25,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TimeZone;
 import java.util.concurrent.Callable;
 import java.util.stream.Stream;
@@ -61,7 +62,8 @@ public final class ClockRules {
                     ? "with the time zones " + ZONES + " and the languages " + LANGUAGES
                     : "with client 0's clock two hours fast and client 1's two hours slow";
             Duration lease = trial.lease();
-            // On a busy machine, one call to a healthy store may time out, so the scenario gets a second run.
+            // On a busy machine any call may time out, so the scenario runs until each has had a response.
+            Set<String> unanswered = null;
             for (int run = 0; ; run++) {
                 History history = runner.play(SCENARIO, lease, clients);
                 for (String name :
@@ -77,10 +79,12 @@ public final class ClockRules {
                         return trials.failed(finding, "a dedicated test; see ClockRules.java", part, 1);
                     }
                 }
-                if (history.unanswered().isEmpty()) {
+                unanswered = unanswered == null ? history.failedCalls() : unanswered;
+                unanswered.retainAll(history.failedCalls());
+                if (unanswered.isEmpty()) {
                     return RuleResult.passed(rule, 1);
                 }
-                if (run > 0) {
+                if (run == 3) {
                     return RuleResult.failed(rule, 1, setup + ", calls failed: " + history.unanswered());
                 }
             }
@@ -169,7 +173,7 @@ public final class ClockRules {
 
     /** A client in this JVM, which has another default time zone and locale during each of its calls. */
     private static LockBackend inZone(int number, Trial trial) throws Exception {
-        LockBackend client = callInZone(number, trial::connect);
+        LockBackend client = callInZone(number, trial::connectWithoutRetries);
         InvocationHandler calls = (proxy, method, arguments) -> {
             try {
                 return callInZone(number, () -> method.invoke(client, arguments));

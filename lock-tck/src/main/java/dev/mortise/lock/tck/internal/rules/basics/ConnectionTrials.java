@@ -12,11 +12,14 @@ import dev.mortise.lock.spi.Consistency;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.tck.internal.run.Timeouts;
 import dev.mortise.lock.tck.internal.run.Trial;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CyclicBarrier;
 
 /** Chapter 0: the declaration, closing, and conflicts inside the store. */
@@ -74,7 +77,7 @@ public final class ConnectionTrials {
         }
         one.close();
         Attempt attempt = other.acquire(trial.claim(claim.name()), Duration.ZERO);
-        require(
+        trial.requireOneHolder(
                 attempt.grant().isEmpty() || overdue(grant),
                 "outlivesClient is declared, but another client got the lock right after the holder's client closed");
         require(
@@ -107,43 +110,63 @@ public final class ConnectionTrials {
         return 1;
     }
 
-    /** On a busy machine, one call to a healthy store may time out, so an exception counts if it recurs. */
+    /**
+     * A transient failure may be a timeout of a busy machine. It counts as a conflict if it is much more frequent in races
+     * than in the same calls without a race.
+     */
     public static int races(Trial trial) throws Exception {
-        int failed = 0;
-        for (int run = 0; run == 0 || (failed > 0 && run < 3); run++) {
-            try {
-                raceForAllStates(trial);
-            } catch (RuntimeException e) {
-                require(++failed < 2, "in two runs of simultaneous calls for one lock, a call threw " + e);
+        List<LockBackend> clients = List.of(trial.connectWithoutRetries(), trial.connectWithoutRetries());
+        Queue<RuntimeException> racing = new ConcurrentLinkedQueue<>();
+        Queue<RuntimeException> alone = new ConcurrentLinkedQueue<>();
+        for (int run = 0; run == 0 || (racing.size() > alone.size() && run < 8); run++) {
+            int calls = RACERS * raceForAllStates(trial, clients, racing);
+            for (int i = 0; i < calls && racing.size() > alone.size(); i++) {
+                use(trial, clients.get(0), trial.newName(), alone);
             }
+            require(
+                    racing.size() < 8 * (1 + alone.size())
+                            && racing.stream()
+                                            .filter(e -> !Timeouts.isTransient(e))
+                                            .count()
+                                    < 2,
+                    "among simultaneous calls for one lock, " + racing.size() + " threw; the first: " + racing.peek());
         }
         return 1;
     }
 
-    /** Races for locks that are new, just released or expired, so that a store's conflicts occur. */
-    private static void raceForAllStates(Trial trial) throws Exception {
-        List<LockBackend> clients = List.of(trial.connect(), trial.connect());
+    /** Races for locks that are new, just released or expired, so that a store's conflicts occur. Returns how often. */
+    private static int raceForAllStates(Trial trial, List<LockBackend> clients, Queue<RuntimeException> thrown)
+            throws Exception {
         List<Claim> abandoned = new ArrayList<>();
         for (int i = 0; i < 5; i++) {
             Claim claim = Trial.claim(trial.newName(), trial.lease());
             abandoned.add(claim);
-            clients.get(0).acquire(claim, Duration.ZERO);
+            Timeouts.RETRIES.call(() -> clients.get(0).acquire(claim, Duration.ZERO));
         }
         long until = System.nanoTime() + trial.seconds(2).toNanos();
-        for (int i = 0; i < RACES && System.nanoTime() - until < 0; i++) {
-            race(trial, clients, trial.newName());
+        int races = 0;
+        for (; races < RACES && System.nanoTime() - until < 0; races++) {
+            race(trial, clients, trial.newName(), thrown);
         }
         for (Claim claim : abandoned) {
-            race(trial, clients, claim.name());
-            clients.get(0).release(claim);
+            race(trial, clients, claim.name(), thrown);
+            Timeouts.RETRIES.call(() -> clients.get(0).release(claim));
         }
+        return races + abandoned.size();
     }
 
-    private static void race(Trial trial, List<LockBackend> clients, String name) throws Exception {
+    private static void race(Trial trial, List<LockBackend> clients, String name, Queue<RuntimeException> thrown)
+            throws Exception {
         CyclicBarrier start = new CyclicBarrier(RACERS);
         Trial.inParallel(RACERS, racer -> {
-            LockBackend client = clients.get(racer % clients.size());
             start.await();
+            use(trial, clients.get(racer % clients.size()), name, thrown);
+        });
+    }
+
+    private static void use(Trial trial, LockBackend client, String name, Queue<RuntimeException> thrown)
+            throws InterruptedException {
+        try {
             for (int i = 0; i < 2; i++) {
                 Optional<Grant> grant = tryAcquire(client, name, trial.longLease());
                 if (grant.isPresent()) {
@@ -151,6 +174,8 @@ public final class ConnectionTrials {
                     client.release(grant.get().claim());
                 }
             }
-        });
+        } catch (RuntimeException e) {
+            thrown.add(e);
+        }
     }
 }

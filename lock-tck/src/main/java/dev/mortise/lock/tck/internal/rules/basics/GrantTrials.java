@@ -53,11 +53,11 @@ public final class GrantTrials {
         }
         boolean granted = Parallel.result(acquire).isPresent();
         boolean renewed = Parallel.result(renewal).live().stream().anyMatch(grant -> !overdue(grant));
-        other.release(rival);
-        one.release(held.claim());
-        require(
+        trial.requireOneHolder(
                 !(granted && renewed),
                 "a renewal and another client's acquire waited in the store, and both succeeded");
+        other.release(rival);
+        one.release(held.claim());
         return 1;
     }
 

@@ -12,6 +12,7 @@ import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
+import dev.mortise.lock.tck.internal.run.Timeouts;
 import dev.mortise.lock.tck.internal.run.Trial;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -184,7 +185,7 @@ public final class WaitingTrials {
         Future<Attempt> call = start(() -> other.acquire(claim, patience));
         trial.closeLater(() -> call.cancel(true));
         Attempt attempt = await(call, limit, "an acquire of a held lock with a patience of " + patience);
-        require(attempt.grant().isEmpty(), "a held lock was granted");
+        trial.requireOneHolder(attempt.grant().isEmpty(), "a held lock was granted");
         return held;
     }
 
@@ -223,9 +224,13 @@ public final class WaitingTrials {
         CompletableFuture<Boolean> running = new CompletableFuture<>();
         Future<Grant> waiter = start(() -> {
             running.complete(true);
-            for (; ; latest.set(Trial.claim(name, lease))) {
+            for (boolean polls = false; ; latest.set(Trial.claim(name, lease))) {
                 Claim claim = latest.get();
-                Attempt attempt = other.acquire(claim, patience);
+                // A backend that polls makes too many calls for a run without any timeout.
+                Attempt attempt = polls
+                        ? Timeouts.RETRIES.call(() -> other.acquire(claim, patience))
+                        : other.acquire(claim, patience);
+                polls = true;
                 if (attempt.grant().isPresent()) {
                     if (releases) {
                         trial.pause(0.1); // Or a request that another waiter has already sent could find the lock free.

@@ -334,7 +334,7 @@ public final class FaultRun {
                     if (made.grant == null) {
                         return; // One failure is enough, and each takes long.
                     }
-                    clients.release(made);
+                    clients.releaseUntilAcknowledged(made);
                 }
             }
         }

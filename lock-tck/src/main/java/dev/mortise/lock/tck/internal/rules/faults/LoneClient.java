@@ -30,7 +30,7 @@ final class LoneClient {
     static void test(Trial trial, Fault fault, int round) throws Exception {
         LockBackend[] connected = new LockBackend[1];
         retry(trial, "before the fault", new Operation("connecting", () -> {
-            connected[0] = trial.connect();
+            connected[0] = trial.connectWithoutRetries();
             return true;
         }));
         // Every operation runs once before the fault, so that the client has set up all that it needs.

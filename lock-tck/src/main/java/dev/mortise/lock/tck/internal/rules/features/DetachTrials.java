@@ -8,15 +8,16 @@ import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.internal.run.ForwardingBackend;
 import dev.mortise.lock.tck.internal.run.Parallel;
+import dev.mortise.lock.tck.internal.run.Timeouts;
 import dev.mortise.lock.tck.internal.run.Trial;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 
@@ -54,11 +55,14 @@ public final class DetachTrials {
     public static int endsAfterOneLease(Trial trial) throws Exception {
         LockBackend next = trial.connect();
         // A backend from before the method detached cannot tell a ticket from a crashed holder.
-        int quarantine = trial.guarantees().quarantines() && !ForwardingBackend.overrides(next, "detached") ? 2 : 0;
+        int quarantine = trial.guarantees().quarantines()
+                        && !ForwardingBackend.overrides(trial.connectWithoutRetries(), "detached")
+                ? 2
+                : 0;
         Check polled = (ticket, which) -> {
             long latest = trial.latestEnd(ticket.lease().multipliedBy(1 + quarantine));
             Grant grant = trial.acquireBy(latest, next, ticket.name(), which + " blocked the lock after its lease");
-            require(Trial.overdue(ticket), which + " freed the lock before the end of its lease");
+            trial.requireOneHolder(Trial.overdue(ticket), which + " freed the lock before the end of its lease");
             next.release(grant.claim());
         };
         // A quarantine may begin only when an acquire finds the expired claim.
@@ -127,7 +131,9 @@ public final class DetachTrials {
         LockBackend backend = trial.connect();
         Queue<Grant> tickets = new ConcurrentLinkedQueue<>();
         Trial.inParallel(
-                TICKETS, i -> tickets.add(detach(backend, Trial.acquire(backend, trial.newName(), trial.longLease()))));
+                TICKETS,
+                i -> tickets.add(Timeouts.RETRIES.call(
+                        () -> detach(backend, Trial.acquire(backend, trial.newName(), trial.longLease())))));
         Grant own = renewed(backend, Trial.acquire(backend, trial.newName(), trial.longLease()));
         require(backend.release(own.claim()) || Trial.overdue(own), "a client with many tickets lost a new claim");
         LockBackend heir = trial.connect();
@@ -145,14 +151,16 @@ public final class DetachTrials {
         for (boolean waitsFirst : List.of(true, false)) {
             Grant held = Trial.acquire(backend, trial.newName(), trial.longLease());
             Grant early = waitsFirst ? held : detach(backend, held);
-            Future<Void> waiter = trial.startWaiter(waiting, held.name());
+            CompletableFuture<Void> waiter = trial.startWaiter(waiting, held.name());
             trial.pause(0.2);
             Grant ticket = waitsFirst ? detach(backend, held) : early;
             trial.pause(0.1);
             Optional<Grant> adopted = adopt(trial, heir, ticket, "a detached claim with a waiter");
             trial.pause(0.1);
             if (adopted.isPresent()) {
-                require(!waiter.isDone() || Trial.overdue(adopted.get()), "a wait ended while the heir held the lock");
+                trial.requireOneHolder(
+                        !waiter.isDone() || waiter.isCompletedExceptionally() || Trial.overdue(adopted.get()),
+                        "a wait ended while the heir held the lock");
                 heir.release(adopted.get().claim());
             }
             Trial.await(waiter, trial.seconds(10), "a wait after the heir's release");

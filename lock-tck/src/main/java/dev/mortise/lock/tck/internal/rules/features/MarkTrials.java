@@ -54,7 +54,7 @@ public final class MarkTrials {
                 refused(response, from + 1, "an advance that lost a race");
             }
         });
-        require(winners.get() <= 1, winners + " simultaneous advances from " + from + " succeeded");
+        trial.requireOneHolder(winners.get() <= 1, winners + " simultaneous advances from " + from + " succeeded");
         if (winners.get() == 1) {
             refused(read(trial, backends.get(0), name), from + 1, "a read after a race");
         }

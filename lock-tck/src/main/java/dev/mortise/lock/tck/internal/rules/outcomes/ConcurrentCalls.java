@@ -1,6 +1,5 @@
 package dev.mortise.lock.tck.internal.rules.outcomes;
 
-import static dev.mortise.lock.tck.internal.run.Trial.acquire;
 import static dev.mortise.lock.tck.internal.run.Trial.overdue;
 import static dev.mortise.lock.tck.internal.run.Trial.require;
 import static dev.mortise.lock.tck.internal.run.Trial.start;
@@ -42,7 +41,7 @@ public final class ConcurrentCalls extends OutcomeTrial {
         // Where each name has its own counter, equal tokens would hide a mix-up.
         for (int i = 0; i < CALLS; i += 4) {
             for (int earlier = 0; earlier < i % 3; earlier++) {
-                two.release(acquire(two, trial.claim(name(i))).claim());
+                releaseUntilAcknowledged(two, acquire(two, trial.claim(name(i))).claim());
             }
         }
         round(false);

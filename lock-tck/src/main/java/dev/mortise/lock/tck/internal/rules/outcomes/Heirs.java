@@ -1,6 +1,5 @@
 package dev.mortise.lock.tck.internal.rules.outcomes;
 
-import static dev.mortise.lock.tck.internal.run.Trial.acquire;
 import static dev.mortise.lock.tck.internal.run.Trial.await;
 import static dev.mortise.lock.tck.internal.run.Trial.overdue;
 import static dev.mortise.lock.tck.internal.run.Trial.require;
@@ -64,9 +63,9 @@ public final class Heirs extends OutcomeTrial {
                         !waiter.isDone() || !waiter.get() || overdue(grant),
                         "a waiter got the lock while the heir held it");
             }
-            heir.getKey().release(grant.claim());
+            releaseUntilAcknowledged(heir.getKey(), grant.claim());
         }
-        one.release(held.claim());
+        releaseUntilAcknowledged(one, held.claim());
         for (Future<Boolean> waiter : waiters) {
             await(waiter, delays.longest().multipliedBy(2), "a wait with a patience of " + delays.longest());
         }

@@ -1,6 +1,5 @@
 package dev.mortise.lock.tck.internal.rules.outcomes;
 
-import static dev.mortise.lock.tck.internal.run.Trial.acquire;
 import static dev.mortise.lock.tck.internal.run.Trial.require;
 
 import dev.mortise.lock.LockStoreException;

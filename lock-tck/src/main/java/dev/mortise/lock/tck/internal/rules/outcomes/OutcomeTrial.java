@@ -7,9 +7,11 @@ import static dev.mortise.lock.tck.internal.run.Trial.start;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.internal.model.Delays;
+import dev.mortise.lock.tck.internal.run.Timeouts;
 import dev.mortise.lock.tck.internal.run.Trial;
 import java.time.Duration;
 import java.util.Optional;
@@ -34,14 +36,18 @@ abstract class OutcomeTrial {
         guarantees = trial.guarantees();
         delays = trial.settings().delays();
         prefix = trial.newName() + "-";
-        one = trial.recorder().of(trial.connect(), 0);
-        two = trial.recorder().of(trial.connect(), 1);
-        three = trial.recorder().of(trial.connect(), 2);
+        one = trial.recorder().of(trial.connectWithoutRetries(), 0);
+        two = trial.recorder().of(trial.connectWithoutRetries(), 1);
+        three = trial.recorder().of(trial.connectWithoutRetries(), 2);
         trial.store().faults().ifPresent(faults -> trial.closeLater(faults::heal));
     }
 
     String name(int number) {
         return prefix + number;
+    }
+
+    static Grant acquire(LockBackend client, Claim claim) throws InterruptedException {
+        return Timeouts.RETRIES.call(() -> Trial.acquire(client, claim));
     }
 
     /** Whether another client can acquire the lock now. */
