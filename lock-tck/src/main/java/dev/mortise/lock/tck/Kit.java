@@ -24,12 +24,12 @@ import dev.mortise.lock.tck.internal.run.Settings;
 import dev.mortise.lock.tck.internal.run.Trials;
 import java.time.Duration;
 import java.util.Collections;
-import java.util.EnumMap;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.function.ObjIntConsumer;
 import org.jspecify.annotations.Nullable;
 
@@ -51,7 +51,8 @@ final class Kit implements AutoCloseable {
     private final Skips skips;
     private final ScenarioRunner runner;
     private final FailureShrinker shrinker;
-    private final Map<Rule, RuleResult> results = new EnumMap<>(Rule.class);
+    private final Map<Rule, RuleResult> results = new ConcurrentSkipListMap<>();
+
     private @Nullable FaultRules faultRules;
     private @Nullable IdleNames idleNames;
 
@@ -62,7 +63,7 @@ final class Kit implements AutoCloseable {
     Kit(Store store, Settings settings, ObjIntConsumer<String> out) {
         this.store = store;
         this.settings = settings;
-        progress = new Progress(line -> out.accept(line, results.size()));
+        progress = new Progress(out, results::size);
         clients = new Clients(store, settings, deployment);
         trials = new Trials(
                 store, settings, clients, new ProxyControls(TcpProxy::jitterRequests, TcpProxy::dropReplies));
@@ -71,8 +72,12 @@ final class Kit implements AutoCloseable {
                 asked(Method.SCENARIOS, Method.AFTER_SCENARIOS),
                 !asked(Method.CUTS).isEmpty(),
                 () -> {
-                    for (Rule rule : asked(Method.BESIDE_SCENARIOS)) {
-                        trial(rule);
+                    Set<Rule> rules = asked(Method.BESIDE_SCENARIOS);
+                    try (Progress.Count count = progress.count("trials", rules.size())) {
+                        for (Rule rule : rules) {
+                            trial(rule);
+                            count.add();
+                        }
                     }
                 });
         runner = new ScenarioRunner(store, settings, clients, findings, progress, plan);
@@ -113,6 +118,18 @@ final class Kit implements AutoCloseable {
 
     /** Returns the verdict on one rule, and tests the rule if it has none yet. */
     RuleResult judge(Rule rule) throws Exception {
+        long total = RunRecord.rulesOf(store).stream()
+                .filter(settings.asked()::contains)
+                .count();
+        return progress.watch(
+                () -> verdict(rule),
+                () -> "rules: "
+                        + results.keySet().stream()
+                                .filter(settings.asked()::contains)
+                                .count() + " of " + total);
+    }
+
+    private RuleResult verdict(Rule rule) throws Exception {
         RuleResult result = results.get(rule);
         if (result == null) {
             Duration before = progress.timeInPhases();
@@ -298,7 +315,7 @@ final class Kit implements AutoCloseable {
         if (run == null) {
             judgeRulesWithoutFaults();
             for (Rule rule : asked(Method.IDLE)) {
-                judge(rule);
+                verdict(rule);
             }
             run = new FaultRules(trials, findings, progress);
             progress.phase("store faults", run::run);
@@ -315,7 +332,7 @@ final class Kit implements AutoCloseable {
             runner.playAll();
             progress.phase("single-rule tests", () -> {
                 for (Rule rule : rules) {
-                    judge(rule);
+                    verdict(rule);
                 }
             });
         }
@@ -326,7 +343,7 @@ final class Kit implements AutoCloseable {
         // The time for shrinking is limited, and the most specific finding gets it first.
         Rule first = firstCause().orElse(rule);
         if (first != rule) {
-            judge(first);
+            verdict(first);
         }
         boolean shrinks = !failure.scenario().steps().isEmpty();
         if (shrinks) {

@@ -119,7 +119,7 @@ public abstract class LockTck {
         rules.removeIf(rule -> numbers.length > 0 && !List.of(numbers).contains(rule.number()));
         Settings settings =
                 settings(rules, numbers.length > 0).tolerating(numbers.length == 0 ? Settings.ROUTINE : Set.of());
-        try (Kit run = new Kit(store, settings)) {
+        try (Kit run = new Kit(store, settings, (line, judged) -> printCounts(line))) {
             for (Rule rule : settings.asked()) {
                 if (rule.scope != Rule.Scope.CLIENT) {
                     run.judge(rule);
@@ -132,6 +132,13 @@ public abstract class LockTck {
             report(run, title, "broken/" + title.replaceAll("[^A-Za-z0-9]+", "-"), started, began);
         }
         return broken;
+    }
+
+    /** The findings of {@link #broken} are expected, so it prints only that it is alive. */
+    private static void printCounts(String line) {
+        if (line.matches(".*: \\d+ of \\d+")) {
+            System.out.println("lock-tck, " + line);
+        }
     }
 
     /** The short run leaves out no rule that was listed by its number. */

@@ -186,14 +186,17 @@ public final class TckRun {
         return this;
     }
 
-    /** Sets a listener that receives one line per started phase, finding and checked rule, on the thread of the run. */
+    /**
+     * Sets a listener that receives one line per started phase, finding and checked rule, and a count after five seconds
+     * without a line. It is called on the thread of the run.
+     */
     public TckRun progress(Consumer<String> progress) {
         this.progress = progress;
         return this;
     }
 
     /**
-     * Runs the kit, which takes from half a minute to a few minutes.
+     * Runs the kit, which takes from half a minute to a few minutes, and longer if the shortest lease is long.
      *
      * @throws IllegalArgumentException if the store or an option is unknown
      * @throws LockStoreException if the store cannot be used, or did not acknowledge the final releases

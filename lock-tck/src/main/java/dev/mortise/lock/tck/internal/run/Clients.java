@@ -24,8 +24,6 @@ import org.jspecify.annotations.Nullable;
 
 /** The kit's backend instances for the store under test. They open on first use, and again after {@link #close}. */
 public final class Clients {
-    /** How many scenarios with faults run at once, if the store offers separate networks. */
-    private static final int PLACES = 4;
 
     private final List<List<LockBackend>> clients = new ArrayList<>();
     private final List<Place> apart = new ArrayList<>();
@@ -159,6 +157,20 @@ public final class Clients {
         return List.of(new Place(store, own, store.faults().orElse(null)));
     }
 
+    /**
+     * How many scenarios run at once; more would slow the store beyond their leases. With long leases, scenarios mostly
+     * wait. Each has three clients, and servers limit connections per address.
+     */
+    int workers() {
+        long leaseFactor = settings.delays()
+                .shortLease(guarantees(), 1)
+                .dividedBy(settings.delays().shortLease());
+        return (int)
+                (settings.alone()
+                        ? Math.max(6, Math.min(20, leaseFactor * 2 / 3))
+                        : Math.max(3, Math.min(12, 3 * leaseFactor)));
+    }
+
     boolean hasViews() throws Exception {
         return store.faults().isPresent() && !apart().get(0).store().equals(store);
     }
@@ -180,7 +192,7 @@ public final class Clients {
 
     /** Views of the store with separate faults, or the store itself if it offers none. */
     List<Place> apart() throws Exception {
-        while (apart.size() < PLACES) {
+        while (apart.size() < Math.max(4, workers() / 2)) {
             Store view = store.apart().orElse(null);
             if (view == null) {
                 return List.of(here());

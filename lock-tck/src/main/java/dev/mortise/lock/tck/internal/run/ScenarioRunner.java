@@ -242,17 +242,24 @@ public final class ScenarioRunner implements AutoCloseable {
             (store.faults().isPresent() && each.hasFaults() ? faulty : together).add(each);
         }
         List<Place> places = new ArrayList<>();
-        for (int i = 0; i < workers(); i++) {
+        for (int i = 0; i < clients.workers(); i++) {
             places.add(new Place(store, clients.ofWorker(i), null));
         }
-        play(together, lease, enough, alongside, places);
-        if (!faulty.isEmpty()) {
-            play(faulty, lease, enough, List.of(), clients.apart());
+        try (Progress.Count count = progress.count("scenarios", all.size())) {
+            play(together, lease, enough, alongside, places, count);
+            if (!faulty.isEmpty()) {
+                play(faulty, lease, enough, List.of(), clients.apart(), count);
+            }
         }
     }
 
     private void play(
-            List<Scenario> all, Duration lease, BooleanSupplier enough, List<Task> alongside, List<Place> places)
+            List<Scenario> all,
+            Duration lease,
+            BooleanSupplier enough,
+            List<Task> alongside,
+            List<Place> places,
+            Progress.Count count)
             throws Exception {
         AtomicInteger next = new AtomicInteger();
         List<Task> workers = new ArrayList<>(alongside);
@@ -262,21 +269,11 @@ public final class ScenarioRunner implements AutoCloseable {
                         at < all.size() && !enough.getAsBoolean();
                         at = next.getAndIncrement()) {
                     playAndRecord(all.get(at), lease, place);
+                    count.add();
                 }
             });
         }
         Parallel.run(workers, this::printNewFailures);
-    }
-
-    /**
-     * How many scenarios run at once; more would slow the store beyond their leases. A shared store gets fewer, unless its
-     * leases are so long that scenarios mostly wait. Each has three clients, and servers limit connections per address.
-     */
-    private int workers() {
-        long leaseFactor = settings.delays()
-                .shortLease(clients.guarantees(), 1)
-                .dividedBy(settings.delays().shortLease());
-        return settings.alone() ? 6 : (int) Math.max(3, Math.min(12, 3 * leaseFactor));
     }
 
     /** Plays one scenario with these clients, without faults and without recording it. */
@@ -316,15 +313,18 @@ public final class ScenarioRunner implements AutoCloseable {
         List<Place> places = clients.forCuts();
         Queue<Cuts.Case> cases = new ConcurrentLinkedQueue<>(
                 Cuts.of(clients.calls(), clients.guarantees().quarantines()));
-        Parallel.run(places.stream()
-                .<Task>map(place -> () -> {
-                    boolean proxied = place.faults() != null
-                            && !place.faults().clientProxies().isEmpty();
-                    for (Cuts.Case next = cases.poll(); next != null; next = cases.poll()) {
-                        next.play(each -> playAndRecord(each, lease, place), proxied);
-                    }
-                })
-                .toList());
+        try (Progress.Count count = progress.count("cuts", cases.size())) {
+            Parallel.run(places.stream()
+                    .<Task>map(place -> () -> {
+                        boolean proxied = place.faults() != null
+                                && !place.faults().clientProxies().isEmpty();
+                        for (Cuts.Case next = cases.poll(); next != null; next = cases.poll()) {
+                            next.play(each -> playAndRecord(each, lease, place), proxied);
+                            count.add();
+                        }
+                    })
+                    .toList());
+        }
     }
 
     /** Returns a scenario in which a healthy store threw, and throws again with new clients; null if there is none. */
@@ -382,12 +382,12 @@ public final class ScenarioRunner implements AutoCloseable {
         if (players == null || findings.tooSlow() != null) {
             return;
         }
-        try {
+        try (Progress.Count count = progress.count("schedules", all.size())) {
             requireFastStore(players.lease());
-            players.play(
-                    all,
-                    until,
-                    (scenario, history, verdict) -> findings.addSchedule(scenario, players.lease(), history, verdict));
+            players.play(all, until, (scenario, history, verdict) -> {
+                findings.addSchedule(scenario, players.lease(), history, verdict);
+                count.add();
+            });
             findings.describeProcesses(findings.playedSchedules() + " schedules of three clients, leases of "
                     + players.lease().toMillis() + " ms");
             printNewFailures();

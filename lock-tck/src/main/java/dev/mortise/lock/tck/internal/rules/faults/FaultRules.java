@@ -128,9 +128,12 @@ public final class FaultRules {
         Set<StoreEvent> events = EnumSet.noneOf(StoreEvent.class);
         possible.forEach(fault -> events.add(fault.event()));
         checkDeclaration(events);
-        play(null);
-        for (Fault fault : possible) {
-            play(fault);
+        try (Progress.Count count = progress.count("store faults", possible.size())) {
+            play(null);
+            for (Fault fault : possible) {
+                play(fault);
+                count.add();
+            }
         }
         for (StoreEvent event : events) {
             List<Fault> faults =
