@@ -83,6 +83,13 @@ class VerifyTest extends CommandTest {
     }
 
     @Test
+    void aSeedReachesTheKitAndTheCommandOfAFailure() throws Exception {
+        tests("assert Long.getLong(\"mortise.tck.seed\", 1) != 77;", PASSES);
+        assertThat(shell("MORTISE_TEST_SEED=77 sh verify").err())
+                .contains("the seed is 77", "FirstTest: works", "-Dmortise.tck.seed=77 -pl first");
+    }
+
+    @Test
     void aCrashFailsTheRun() throws Exception {
         tests("Runtime.getRuntime().halt(0);", PASSES);
         Mortise run = shell("sh verify");
