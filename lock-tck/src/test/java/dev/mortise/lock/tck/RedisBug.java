@@ -4,6 +4,7 @@ package dev.mortise.lock.tck;
 enum RedisBug {
     RELEASE_IN_TWO_REQUESTS("7.16", "checks the owner, and deletes with a second request"),
     DELETES_EXPIRED_BY_NAME("7.16", "reads an expired claim, deletes it by name, and then inserts its own"),
+    DELETES_RECENTLY_EXPIRED("7.16", "the same, in a store that deletes a record after two leases"),
     LATE_RENEWAL_CLEANS_UP("7.16", "deletes a claim by name after a renewal has found it expired"),
     REMEMBERS_RECORDS("6.9", "only updates the record of a name that it has used, although the store has lost it"),
     DECLARES_CONSENSUS("0.1", "declares CONSENSUS for one server"),

@@ -51,7 +51,7 @@ final class RedisSketch implements LockBackend {
             if op == 'expired' then return row[1] and row[1] ~= '' and not live and 1 or 0 end
             if op == 'renew' and not live and row[1] == owner then return -1 end
             if not own and (live or op ~= 'acquire') then return 0 end
-            local token = own and row[2] or tonumber(ARGV[6]) or (row[2] or 0) + 1
+            local token = own and row[2] or ARGV[6] == 'time' and now * 1000 or tonumber(ARGV[6]) or (row[2] or 0) + 1
             local ends = op == 'release' and 0 or (tonumber(ARGV[5]) or now) + lease
             redis.call('HSET', KEYS[1], 'owner', op == 'release' and '' or owner,
               'token', string.format('%d', token), 'until', string.format('%.3f', ends))
@@ -142,7 +142,8 @@ final class RedisSketch implements LockBackend {
                 && send("EXISTS", claim.name()).equals("0")) {
             return 0;
         }
-        if (bug == RedisBug.DELETES_EXPIRED_BY_NAME && run("expired", claim.name(), claim) > 0) {
+        if ((bug == RedisBug.DELETES_EXPIRED_BY_NAME || bug == RedisBug.DELETES_RECENTLY_EXPIRED)
+                && run("expired", claim.name(), claim) > 0) {
             send("HDEL", claim.name(), "owner", "until");
         }
         boolean isNew = bug == RedisBug.FIRST_INSERT_CONFLICTS
@@ -197,6 +198,7 @@ final class RedisSketch implements LockBackend {
 
     private long run(String op, String name, Claim claim) {
         String owner = bug == RedisBug.OWNER_FOLDED ? claim.owner().toLowerCase(Locale.ROOT) : claim.owner();
+        boolean cleansUp = bug == RedisBug.DELETES_RECENTLY_EXPIRED;
         String[] command = {
             "EVALSHA",
             script,
@@ -207,8 +209,8 @@ final class RedisSketch implements LockBackend {
             lease(op, claim.lease().toMillis()),
             bug == RedisBug.LOCAL_TIME ? "" + TimeZone.getDefault().getRawOffset() : "0",
             bug == RedisBug.EXPIRY_BY_CLIENT_CLOCK ? "" + (System.currentTimeMillis() + 1) : "",
-            bug == RedisBug.TOKEN_BY_CLIENT_CLOCK ? "" + micros() : "",
-            bug == RedisBug.COUNTER_EXPIRES ? "" + claim.lease().toMillis() * 15 : ""
+            bug == RedisBug.TOKEN_BY_CLIENT_CLOCK ? "" + micros() : cleansUp ? "time" : "",
+            bug == RedisBug.COUNTER_EXPIRES || cleansUp ? "" + claim.lease().toMillis() * (cleansUp ? 2 : 15) : ""
         };
         try {
             return Long.parseLong(send(command));

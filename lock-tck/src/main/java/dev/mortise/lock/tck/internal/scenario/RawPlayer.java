@@ -6,7 +6,6 @@ import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Faults;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.internal.model.Clock;
-import dev.mortise.lock.tck.internal.model.Delays;
 import dev.mortise.lock.tck.internal.model.Event;
 import dev.mortise.lock.tck.internal.model.Event.Op;
 import dev.mortise.lock.tck.internal.model.Event.Outcome;
@@ -201,11 +200,14 @@ public final class RawPlayer {
         caller.acquire(caller.attempt(2, name, longLease));
     }
 
-    /** A second claim, on a spare name, shows when the store has ended the first. */
+    /**
+     * A second claim, on a spare name, shows when the store has ended the first. After a briefer lease, the store might
+     * already have deleted the record.
+     */
     private void expire(int client, String name) {
         String spare = observer.names().get(observer.names().size() - 1);
         for (String each : List.of(name, spare)) {
-            caller.acquire(caller.attempt(client, each, Delays.fit(lease.dividedBy(10), guarantees)));
+            caller.acquire(caller.attempt(client, each, lease));
         }
         ClaimAttempt next = caller.attempt(1, spare, longLease);
         caller.keep(next, acquireWhenFree(next));

@@ -93,7 +93,7 @@ public record Step(Kind kind, int client, int name, int amount) {
          * acquires the lock as soon as it is free. The first request of a read is delayed until the call gives up.
          */
         STALL("a"),
-        /** Acquires with a brief lease, and waits until that claim has expired. */
+        /** Acquires, and waits until that claim has expired. */
         EXPIRE("cn"),
         /**
          * Tries to acquire each lock shortly before its short lease ends. Then waits beyond those leases, and reads and

@@ -101,20 +101,35 @@ public final class WaitingTrials {
     public static int longWait(Trial trial) throws Exception {
         WaitingTrials test = new WaitingTrials(trial);
         LockBackend third = trial.connect();
-        Claim held = test.hold(trial.longLease());
-        Future<Grant> waiter = test.startWaiter(held.name(), trial.lease(), false);
-        TimeUnit.NANOSECONDS.sleep(
-                2 * trial.guarantees().freedWithin(trial.lease()).toNanos());
-        test.one.release(held);
-        Grant grant = await(waiter, test.limit.multipliedBy(2), "a wait for a released lock");
+        Duration freed = trial.guarantees().freedWithin(trial.lease());
+        Duration half = trial.lease().dividedBy(2);
+        // A lease that began before the wait is still live after these, but ends before the grant's deadline.
+        for (Duration wait : List.of(half, freed.minus(half))) {
+            Grant grant = test.grantAfter(wait);
+            Trial.sleepUntil(grant.since() + grant.lease().toNanos() * 3 / 4);
+            test.requireKept(grant, third);
+        }
+        Grant grant = test.grantAfter(freed.multipliedBy(2));
+        test.requireKept(grant, third);
         Renewal renewal = test.other.renew(List.of(grant));
         require(renewal.ended().isEmpty() || overdue(grant), "the grant after a long wait had already ended");
-        Grant live = renewal.live().isEmpty() ? grant : renewal.live().get(0);
-        Claim next = test.releaseLater(third, Trial.claim(held.name(), trial.lease()));
-        require(
-                third.acquire(next, Duration.ZERO).grant().isEmpty() || overdue(live),
-                "another client got the lock while the grant after a long wait was live");
+        test.requireKept(renewal.live().isEmpty() ? grant : renewal.live().get(0), third);
         return 1;
+    }
+
+    private Grant grantAfter(Duration wait) throws InterruptedException {
+        Claim held = hold(trial.longLease());
+        Future<Grant> waiter = startWaiter(held.name(), trial.lease(), false);
+        TimeUnit.NANOSECONDS.sleep(wait.toNanos());
+        one.release(held);
+        return await(waiter, limit.multipliedBy(2), "a wait for a released lock");
+    }
+
+    private void requireKept(Grant grant, LockBackend rival) throws InterruptedException {
+        Claim next = releaseLater(rival, Trial.claim(grant.name(), trial.lease()));
+        trial.requireOneHolder(
+                rival.acquire(next, Duration.ZERO).grant().isEmpty() || overdue(grant),
+                "another client got the lock while the grant after a wait was live");
     }
 
     public static int everyPatience(Trial trial) throws Exception {
