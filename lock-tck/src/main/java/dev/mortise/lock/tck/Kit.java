@@ -197,6 +197,9 @@ final class Kit implements AutoCloseable {
             result = trials.excusingOlderBackends(
                     trials.judge(rule, RuleTest.of(rule).trial()));
             tried.put(rule, result);
+            if (result.status() == RuleResult.Status.FAILED) {
+                findings.causes().addTrial(rule);
+            }
         }
         return result;
     }

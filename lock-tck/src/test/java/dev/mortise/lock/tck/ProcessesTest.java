@@ -17,11 +17,14 @@ import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.spi.StoreUri;
 import dev.mortise.lock.tck.internal.model.Checker.Verdict;
+import dev.mortise.lock.tck.internal.model.Clock;
+import dev.mortise.lock.tck.internal.model.Delays;
 import dev.mortise.lock.tck.internal.model.Event;
 import dev.mortise.lock.tck.internal.model.History;
 import dev.mortise.lock.tck.internal.model.Rule;
 import dev.mortise.lock.tck.internal.process.ClientProcess;
 import dev.mortise.lock.tck.internal.process.Schedules;
+import dev.mortise.lock.tck.internal.run.Settings;
 import dev.mortise.lock.tck.internal.scenario.Scenario;
 import dev.mortise.lock.tck.internal.scenario.Step;
 import java.nio.file.Files;
@@ -40,6 +43,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 @RealTime
 class ProcessesTest {
@@ -52,6 +56,7 @@ class ProcessesTest {
     /** A faulty provider that gives each process its own store. No single-process test can detect that. */
     public static final class Lonely implements BackendProvider {
         private static final String LATE = "lonely://late";
+        private static final String DRIVER = "lonely://driver";
 
         /** Static, so that every connection attempt of a refused process fails. */
         private static boolean refused;
@@ -79,6 +84,12 @@ class ProcessesTest {
         @Override
         public LockBackend open(StoreUri uri, BackendContext context) {
             String where = uri.verbatim();
+            if (where.equals("lonely://slow")) {
+                throw LockStoreException.transientFailure(where, "open: no response", "retry", false, null);
+            }
+            if (where.startsWith(DRIVER) && isLate(Path.of(where.substring(DRIVER.length())))) {
+                throw new IllegalStateException("the driver timed out");
+            }
             if (where.contains("full") || (where.startsWith(LATE) && isLate(Path.of(where.substring(LATE.length()))))) {
                 throw new LockStoreException("lonely://full", "open: no place", "make some", false, null);
             }
@@ -144,9 +155,10 @@ class ProcessesTest {
     }
 
     /** A process that could not connect in time is restarted, and the scenario still runs. */
-    @Test
-    void processThatCannotConnectIsRestarted(@TempDir Path folder) throws Exception {
-        Store store = lonely(Lonely.LATE + folder);
+    @ParameterizedTest
+    @ValueSource(strings = {Lonely.LATE, Lonely.DRIVER})
+    void processThatCannotConnectIsRestarted(String uri, @TempDir Path folder) throws Exception {
+        Store store = lonely(uri + folder);
         Duration moment = Duration.ofMillis(10);
         try (Schedules schedules =
                 new Schedules(store, store.connect().guarantees(), "tck-", LEASE, moment, ClientProcess.class, 1)) {
@@ -154,6 +166,29 @@ class ProcessesTest {
             assertThat(history.timeline()).contains("acquire");
         }
         assertThat(folder).isDirectoryContaining("glob:**refused-0").isDirectoryContaining("glob:**refused-1");
+    }
+
+    @Test
+    void processesThatAlwaysTimeOutAreNotTested() throws Exception {
+        Delays delays = new Delays(LEASE, Duration.ofMillis(10));
+        Settings settings = new Settings(
+                Clock.MACHINE,
+                delays,
+                1,
+                0,
+                "tck-",
+                true,
+                Set.of(Rule.R2_4),
+                Duration.ZERO,
+                "acquire 0 a",
+                true,
+                Set.of());
+        try (Kit kit = new Kit(lonely("lonely://slow"), settings)) {
+            kit.judge(Rule.R2_4);
+            assertThat(kit.outcome().findings().processes())
+                    .startsWith("not tested")
+                    .contains("open: no response");
+        }
     }
 
     /** A correct store breaks no rule, and the schedules exercise every rule that processes can test. */

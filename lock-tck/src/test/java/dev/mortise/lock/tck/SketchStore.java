@@ -259,6 +259,11 @@ final class SketchStore implements Store, Faults {
             kept = 2 * row.leaseNanos;
         }
         row.end = (arrival == 0 ? now() : arrival) + kept;
+        if (is(Wrong.CLEAN_UP_IGNORES_ADOPT)
+                || is(Wrong.CLEAN_UP_IGNORES_RENEWAL)
+                || is(Wrong.CLEAN_UP_IGNORES_RETRY)) {
+            row.freeAt = now() + 2 * row.leaseNanos;
+        }
         if (row.token == 0) {
             row.token = next(row);
         }
@@ -272,6 +277,14 @@ final class SketchStore implements Store, Faults {
         }
         if (!own.contains(row)) {
             own.add(row);
+        }
+    }
+
+    /** With this bug, the row keeps the time at which it is deleted. */
+    private void restart(Row row, long freeAt, Wrong bug) {
+        start(row);
+        if (is(bug)) {
+            row.freeAt = freeAt;
         }
     }
 
@@ -502,10 +515,10 @@ final class SketchStore implements Store, Faults {
                 if (is(Wrong.SECOND_TOKEN)) {
                     row.token = next(row);
                 }
-                start(row);
+                restart(row, row.freeAt, Wrong.CLEAN_UP_IGNORES_RETRY);
                 return Attempt.granted(claim.granted(claim.lease(), row.token, sent));
             }
-            if (row == null || is(Wrong.NO_CHECK)) {
+            if (row == null || is(Wrong.NO_CHECK) || (is(Wrong.REENTRANT) && row.client == number)) {
                 return take(claim, sent);
             }
             if (is(Wrong.TOKEN_BEFORE_LOCK)) {
@@ -548,6 +561,9 @@ final class SketchStore implements Store, Faults {
                     }
                     // The grant is confirmed now, so the lease counts from now.
                     start(waiting);
+                    if (is(Wrong.LEASE_FROM_BEFORE_THE_WAIT) && clock.now() - queued < waiting.leaseNanos) {
+                        waiting.end = queued + waiting.leaseNanos;
+                    }
                     return Attempt.granted(claim.granted(claim.lease(), waiting.token, clock.now()));
                 }
                 try {
@@ -666,7 +682,7 @@ final class SketchStore implements Store, Faults {
                 return;
             }
             if (own && !is(Wrong.RENEW_DOES_NOTHING)) {
-                start(row);
+                restart(row, row.freeAt, Wrong.CLEAN_UP_IGNORES_RENEWAL);
             }
             if (is(Wrong.CARRIER_KEPT_ALIVE)) {
                 byClient.getOrDefault(number, List.of()).forEach(other -> {
@@ -766,7 +782,7 @@ final class SketchStore implements Store, Faults {
             Row next = new Row(key, heir.owner(), number, heir.lease().toNanos());
             next.formerOwner = held.owner();
             next.token = is(Wrong.ADOPT_KEEPS_TOKEN) ? held.token() : 0;
-            start(next);
+            restart(next, row == null ? 0 : row.freeAt, Wrong.CLEAN_UP_IGNORES_ADOPT);
             rows.put(key, next);
             return Optional.of(heir.granted(heir.lease(), next.token, sent));
         }

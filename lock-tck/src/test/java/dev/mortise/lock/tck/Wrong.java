@@ -21,6 +21,7 @@ enum Wrong {
     HELD_IS_A_FAILURE(Rule.R0_4, "throws LockStoreException if the lock is held"),
 
     NO_CHECK(Rule.R1_1, "grants without checking whether the lock is held"),
+    REENTRANT(Rule.R1_1, "grants a held name to another owner of the same client"),
     CHECK_THEN_ACT(Rule.R1_1, "checks and takes the lock in two separate steps"),
     REFUSES_NOW_AND_THEN(Rule.R1_2, "reports a conflict inside the store as held"),
     RELEASE_UNSEEN(Rule.R1_2, "caches held locks, and does not clear the cache on release"),
@@ -51,6 +52,9 @@ enum Wrong {
     ENDS_TWICE_AS_LATE(Rule.R3_1, "keeps claims twice as long as it declares"),
     RENEW_GIVES_UP(Rule.R3_2, "reports ended when it could not check the claim"),
     ENDS_EARLY(Rule.R3_2, "keeps claims for half the lease that it grants"),
+    CLEAN_UP_IGNORES_ADOPT(Rule.R3_2, "deletes a record after two leases, although an heir has lengthened it"),
+    CLEAN_UP_IGNORES_RENEWAL(Rule.R3_7, "deletes a record after two leases, although it was renewed"),
+    CLEAN_UP_IGNORES_RETRY(Rule.R3_7, "deletes a record after two leases, although its acquire was repeated"),
     SINCE_FROM_REPLY(Rule.R3_3, "counts the lease from the arrival of the response"),
     RENEWED_SINCE_FROM_REPLY(Rule.R3_3, "counts the renewed lease from the arrival of the response"),
     CARRIER_KEPT_ALIVE(Rule.R3_4, "keeps all claims of a client while one of them is renewed"),
@@ -68,6 +72,7 @@ enum Wrong {
     REFUSED_STAYS_QUEUED(Rule.R4_4, "leaves a refused waiter in the queue"),
     INTERRUPTED_STAYS_QUEUED(Rule.R4_5, "leaves an interrupted waiter in the queue, even after release"),
     QUEUE_TAKEN_FOR_GRANT(Rule.R4_6, "grants to the head of the queue after its entry has expired"),
+    LEASE_FROM_BEFORE_THE_WAIT(Rule.R4_6, "keeps the lease of a live queue entry, but reads since after the wait"),
     REST_IN_OTHER_UNITS(Rule.R4_7, "reports a remaining time 1,000 times too long"),
 
     TOKEN_CONSTANT(Rule.R5_1, "has one token for all grants"),

@@ -199,7 +199,8 @@ class WrongBackendsTest {
                 Causes causes = new Causes();
                 for (Scenario scenario : SCENARIOS) {
                     History history = play(wrong, false, scenario);
-                    causes.add(history, check(history), WrongBackendsTest::check, Tours.has(scenario));
+                    causes.add(
+                            history, check(history), WrongBackendsTest::check, Tours.has(scenario), scenario.isLossy());
                 }
                 causes.first(rule -> true)
                         .filter(first -> first != wrong.rule)
@@ -211,8 +212,6 @@ class WrongBackendsTest {
                 .containsOnly(
                         entry(Wrong.REFUSES_NOW_AND_THEN, Rule.R3_1),
                         entry(Wrong.RELEASE_UNSEEN, Rule.R3_1),
-                        entry(Wrong.RENEW_IGNORES_OWNER, Rule.R2_3),
-                        entry(Wrong.RELEASE_ALWAYS_TRUE, Rule.R2_1),
                         entry(Wrong.RELEASE_ONCE, Rule.R0_4),
                         entry(Wrong.LEASE_FROM_THE_ARRIVAL, Rule.R3_3),
                         entry(Wrong.TOKEN_CONSTANT, Rule.R5_2),

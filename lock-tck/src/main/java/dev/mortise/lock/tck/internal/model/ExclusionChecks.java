@@ -35,7 +35,8 @@ final class ExclusionChecks {
                     Rule cause = cause(last, claim.first.invoked(), false);
                     // Also report the rule that explains why the earlier claim ended too soon. An overlap at the start
                     // of a lease does not suggest an early expiry.
-                    boolean atStart = claim.claimStart - last.claimStart < last.first.leaseNanos() / 4;
+                    boolean atStart = claim.claimStart - last.claimStart
+                            < Math.min(last.first.leaseNanos(), claim.first.leaseNanos()) / 4;
                     if (!(cause == Rule.R3_2 && atStart) && context.faults.isEmpty()) {
                         context.report(cause, claim + " was granted while " + last + " was live");
                     }

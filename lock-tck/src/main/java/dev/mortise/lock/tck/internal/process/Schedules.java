@@ -193,7 +193,8 @@ public final class Schedules implements AutoCloseable {
         Map<Rule, Integer> tries = new EnumMap<>(Rule.class);
         for (Finding finding : all.findings()) {
             Rule rule = FaultTable.inSchedule(finding.rule(), events, guarantees);
-            if (rule != null) {
+            // Only a scenario can confirm that another name's release has caused two holders.
+            if (rule != null && !(rule == Rule.R1_3 && all.breaks(Rule.R1_1))) {
                 findings.add(new Finding(rule, finding.what()));
             }
         }

@@ -218,7 +218,7 @@ record JsonContent(RunRecord outcome, Overview overview, String title, String re
         Scenario scenario = evidence.scenario();
         Scenario foundAs = evidence.foundAs();
         if (scenario != null && foundAs != null) {
-            failure.with("origin", foundAs.origin())
+            failure.with("origin", scenario.origin())
                     .with("scenario", scenario.text())
                     .with("foundAs", foundAs.steps().size() > scenario.steps().size() ? foundAs.text() : null);
         }

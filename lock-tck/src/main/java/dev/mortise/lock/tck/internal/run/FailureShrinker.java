@@ -6,12 +6,19 @@ import dev.mortise.lock.tck.internal.model.Rule;
 import dev.mortise.lock.tck.internal.run.Findings.Failure;
 import dev.mortise.lock.tck.internal.scenario.Scenario;
 import dev.mortise.lock.tck.internal.scenario.Shrinker;
+import dev.mortise.lock.tck.internal.scenario.Step;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
 import java.util.function.Predicate;
 
 /** Replays the {@link Shrinker}'s candidates against the store, within one time budget for the whole run. */
 public final class FailureShrinker {
+    /** The first failure gets this many more plays, because one play with long leases can outlast the budget. */
+    private int playsLeft = 40;
+
     private Duration shrinking = Duration.ZERO;
     private final Settings settings;
     private final ScenarioRunner runner;
@@ -23,7 +30,7 @@ public final class FailureShrinker {
 
     /**
      * Shrinks a failure, exhaustively in virtual time. On a real store, where a failure may not recur, the time budget
-     * ends the search.
+     * ends the search, and the origin of the result then says so.
      */
     public Failure shrink(Failure failure) throws InterruptedException {
         Rule rule = failure.finding().rule();
@@ -31,6 +38,8 @@ public final class FailureShrinker {
             return failure;
         }
         Failure[] best = {failure};
+        boolean[] unfinished = {false};
+        Set<List<Step>> tried = new HashSet<>();
         // The shared budget keeps a run with many failures short.
         Duration most = settings.delays().shrinking(failure.byProcesses());
         Duration left = settings.delays().shrinking().minus(shrinking);
@@ -39,8 +48,15 @@ public final class FailureShrinker {
         Predicate<Scenario> fails = candidate -> {
             for (int i = 0; i < (settings.clock().isVirtual() || failure.byProcesses() ? 1 : 2); i++) {
                 if (!settings.clock().isVirtual() && System.nanoTime() > until) {
-                    return false;
+                    if (tried.contains(candidate.steps())) {
+                        return false;
+                    }
+                    if (playsLeft-- <= 0) {
+                        unfinished[0] = true;
+                        return false;
+                    }
                 }
+                tried.add(candidate.steps());
                 try {
                     Judge.Played played = runner.again(candidate, failure);
                     for (Finding finding : played.verdict().findings()) {
@@ -52,6 +68,7 @@ public final class FailureShrinker {
                     }
                 } catch (IOException | LockStoreException e) {
                     // The client processes cannot start; the failure found so far still stands.
+                    unfinished[0] = true;
                     return false;
                 } catch (InterruptedException e) {
                     Thread.currentThread().interrupt();
@@ -66,6 +83,12 @@ public final class FailureShrinker {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        return best[0];
+        playsLeft = 0;
+        Failure last = best[0];
+        String mark = last.equals(failure) ? ", not shrunk" : ", not shrunk completely";
+        Scenario marked = new Scenario(
+                failure.scenario().origin() + (unfinished[0] ? mark : ""),
+                last.scenario().steps());
+        return new Failure(marked, last.lease(), last.finding(), last.history(), last.byProcesses());
     }
 }

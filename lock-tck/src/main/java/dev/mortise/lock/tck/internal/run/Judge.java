@@ -55,7 +55,7 @@ record Judge(
             history.tried(Rule.R2_7);
         }
         Verdict verdict = check(history);
-        List<Finding> found = new ArrayList<>(verdict.findings());
+        List<Finding> found = withConfirmedReleases(scenario, history, verdict, lease, at);
         Optional<Finding> first = violation(scenario, history);
         // A selection is the cause if the scenario passes without it, and fails again with it.
         for (Kind kind : List.of(Kind.NAMES, Kind.OWNERS, Kind.LEASES)) {
@@ -79,6 +79,31 @@ record Judge(
             }
         }
         return new Played(history, new Verdict(found, verdict.tries()));
+    }
+
+    /** The release of another name has ended a claim (rule 1.3) only if the violation vanishes without it. */
+    private List<Finding> withConfirmedReleases(
+            Scenario scenario, History history, Verdict verdict, Duration lease, Place at) throws InterruptedException {
+        List<Finding> found = new ArrayList<>(verdict.findings());
+        for (Finding finding : verdict.findings()) {
+            Event call = finding.call();
+            if (finding.rule() != Rule.R1_3 || call == null || isRefusal(call)) {
+                continue;
+            }
+            int name = call.name().charAt(call.name().length() - 1) - 'a';
+            List<Step> steps = new ArrayList<>(scenario.steps());
+            steps.removeIf(step -> step.name() != name
+                    && List.of(Kind.RELEASE, Kind.FOREIGN_RELEASE, Kind.HAND_OFF)
+                            .contains(step.kind()));
+            if (!replay(new Scenario("", steps), lease, at).isEmpty()
+                    || replay(scenario, lease, at).stream().noneMatch(each -> each.rule() == Rule.R1_3)) {
+                found.remove(finding);
+                check(history.only(e -> e.name().equals(call.name()))).findings().stream()
+                        .filter(other -> call.equals(other.call()))
+                        .forEach(found::add);
+            }
+        }
+        return found;
     }
 
     /** A plain lock's client may share one local mutex among several names. New names tell that from a stuck lock. */

@@ -83,7 +83,7 @@ public record RuleResult(
         }
         more.append(System.lineSeparator())
                 .append("  from:     ")
-                .append(failure.scenario().origin())
+                .append(best.scenario().origin())
                 .append(" (the run's seed is ")
                 .append(seed)
                 .append("), leases of ")

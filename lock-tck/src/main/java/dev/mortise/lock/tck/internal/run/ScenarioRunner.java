@@ -290,7 +290,7 @@ public final class ScenarioRunner implements AutoCloseable {
     private boolean playAndRecord(Scenario scenario, Duration lease, Place at) throws InterruptedException {
         Played played = judge.play(scenario, lease, at);
         History history = played.history();
-        findings.causes().add(history, played.verdict(), this::check, Tours.has(scenario));
+        findings.causes().add(history, played.verdict(), this::check, Tours.has(scenario), scenario.isLossy());
         // The calls of a cut are meant to fail, so they stay out of the statistics.
         boolean isCut = scenario.find(Step.Kind.CUT, Step.Kind.STALL).isPresent();
         findings.addScenario(scenario, lease, history, played.verdict(), !isCut);

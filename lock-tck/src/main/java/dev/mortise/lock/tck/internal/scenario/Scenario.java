@@ -121,6 +121,10 @@ public record Scenario(
         return find(Kind.SLOW, Kind.LOSE, Kind.HOLD_UP, Kind.CUT, Kind.STALL).isPresent();
     }
 
+    public boolean isLossy() {
+        return find(Kind.LOSE, Kind.CUT, Kind.STALL).isPresent();
+    }
+
     /** Appends the step {@code check}, except to a scenario with faults: no other can run while that one waits. */
     public Scenario checked() {
         return hasFaults()
