@@ -352,7 +352,10 @@ final class Kit implements AutoCloseable {
         if (shrinks) {
             progress.print("rule " + rule.number() + " is broken; searching for the shortest failing scenario");
         }
-        Failure best = shrinker.shrink(failure);
+        Failure best = shrinker.shrink(
+                failure,
+                first == rule
+                        && (firstCause().isPresent() || outcome().failures().isEmpty()));
         if (store instanceof PlainStore) {
             best = new Failure(
                     best.scenario(),

@@ -11,7 +11,9 @@ import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.Providers;
 import dev.mortise.lock.spi.Renewal;
 import dev.mortise.lock.spi.StoreUri;
+import dev.mortise.lock.tck.internal.run.Clients;
 import dev.mortise.lock.tck.internal.run.ForwardingBackend;
+import dev.mortise.lock.tck.internal.run.Timeouts;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -121,21 +123,25 @@ final class LiveStore implements Store {
         if (names.isEmpty()) {
             return;
         }
-        try (LockBackend client = connect()) {
+        try (LockBackend client = Clients.connect(this::connect)) {
             for (String name : names) {
                 Claim claim = Claim.of(name, "tck~end~" + System.nanoTime(), lease);
-                long end = System.nanoTime()
-                        + client.guarantees().freedWithin(lease).multipliedBy(2).toNanos();
-                while (client.acquire(claim, Duration.ofNanos(Math.max(0, end - System.nanoTime())))
-                                .grant()
-                                .isEmpty()
-                        && end - System.nanoTime() > 0) {
-                    client.release(claim);
-                    TimeUnit.MILLISECONDS.sleep(50);
-                }
-                client.release(claim);
+                Timeouts.RETRIES.call(() -> awaitFree(client, claim));
             }
         }
+    }
+
+    private static boolean awaitFree(LockBackend client, Claim claim) throws InterruptedException {
+        long end = System.nanoTime()
+                + client.guarantees().freedWithin(claim.lease()).multipliedBy(2).toNanos();
+        while (client.acquire(claim, Duration.ofNanos(Math.max(0, end - System.nanoTime())))
+                        .grant()
+                        .isEmpty()
+                && end - System.nanoTime() > 0) {
+            client.release(claim);
+            TimeUnit.MILLISECONDS.sleep(50);
+        }
+        return client.release(claim);
     }
 
     /**

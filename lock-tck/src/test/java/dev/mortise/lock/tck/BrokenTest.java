@@ -1,6 +1,7 @@
 package dev.mortise.lock.tck;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.LockStoreException;
@@ -83,6 +84,15 @@ class BrokenTest {
                 .isEmpty();
         assertThat(inShortMode(() -> LockTck.broken(memory(swallowsInterrupts), "9.5")))
                 .containsOnlyKeys("9.5");
+    }
+
+    @Test
+    void anErrorIsNotWrapped() {
+        Error missing = new NoClassDefFoundError("a driver");
+        assertThatThrownBy(() -> LockTck.broken(memory(backend -> {
+                    throw missing;
+                })))
+                .isSameAs(missing);
     }
 
     private static Map<String, String> inShortMode(Callable<Map<String, String>> run) throws Exception {

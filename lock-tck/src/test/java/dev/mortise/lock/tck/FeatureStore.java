@@ -213,6 +213,14 @@ final class FeatureStore implements Store, Faults {
                     LockSupport.parkNanos(2_000_000);
                     yield marks.advance(by, mark <= from ? Long.MAX_VALUE : from, to);
                 }
+                case FIRST_MARK_CONFLICTS -> {
+                    LockSupport.parkNanos(mark == 0 ? 2_000_000 : 0);
+                    OptionalLong refusal = marks.advance(by, from, to);
+                    if (mark == 0 && refusal.orElse(0) > 0) {
+                        throw failure("duplicate key");
+                    }
+                    yield refusal;
+                }
                 case MARKS_PER_CLIENT -> ownMarks.advance(by, from, to);
                 default -> marks.advance(by, from, to);
             };

@@ -146,6 +146,7 @@ enum Wrong {
     MARK_NAMES_FOLDED(Rule.R9_2, "compares the names of marks case-insensitively"),
     RELEASE_DELETES_MARK(Rule.R9_2, "keeps the mark in the record that release deletes"),
     MARK_READ_THEN_WRITTEN(Rule.R9_3, "reads the mark, and then writes it unconditionally"),
+    FIRST_MARK_CONFLICTS(Rule.R9_3, "throws at the losers of a race for a new mark"),
     RESENDS_AS_ANOTHER_OWNER(Rule.R9_4, "resends an advance with a new owner"),
     LOST_ADVANCE_SUCCEEDS(Rule.R9_4, "reports success when the response to an advance is lost"),
     SWALLOWS_INTERRUPT(Rule.R9_5, "clears the interrupt status in advance"),

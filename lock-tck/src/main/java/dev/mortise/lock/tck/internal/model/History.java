@@ -1,5 +1,6 @@
 package dev.mortise.lock.tck.internal.model;
 
+import dev.mortise.lock.LockStoreException;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.EnumMap;
@@ -13,6 +14,9 @@ import org.jspecify.annotations.Nullable;
 
 /** The timed calls of one scenario, with the exceptions and violations observed while it ran. Thread-safe. */
 public final class History {
+    /** Stands in {@link #failedCalls} for all failures that are not transient. */
+    public static final String PERMANENT = "permanent";
+
     private final List<Event> events = new ArrayList<>();
     private final List<String> failures = new ArrayList<>();
     private final Map<Event.Op, String> unanswered = new EnumMap<>(Event.Op.class);
@@ -38,7 +42,12 @@ public final class History {
     /** Records the exception of a call that got no response. Only the last one per operation is kept. */
     public synchronized void unanswered(Event.Op op, String what) {
         unanswered.put(op, what);
-        failedCalls.add(step + " " + op);
+    }
+
+    public synchronized void unanswered(Event.Op op, Exception thrown) {
+        unanswered(op, thrown.toString());
+        failedCalls.add(
+                thrown instanceof LockStoreException known && known.isTransient() ? step + " " + op : PERMANENT);
     }
 
     public synchronized void nextStep() {

@@ -113,7 +113,7 @@ public final class RemoteBackend implements LockBackend {
     }
 
     private static LockStoreException failure(String what, @Nullable Exception cause) {
-        return new LockStoreException(
+        return LockStoreException.transientFailure(
                 "a client process", what, "see the rule's hints", /* mayHaveTakenEffect= */ true, cause);
     }
 

@@ -17,7 +17,7 @@ import java.util.function.Predicate;
 /** Replays the {@link Shrinker}'s candidates against the store, within one time budget for the whole run. */
 public final class FailureShrinker {
     /** The first failure gets this many more plays, because one play with long leases can outlast the budget. */
-    private int playsLeft = 40;
+    private static final int EXTRA_PLAYS = 40;
 
     private Duration shrinking = Duration.ZERO;
     private final Settings settings;
@@ -32,12 +32,13 @@ public final class FailureShrinker {
      * Shrinks a failure, exhaustively in virtual time. On a real store, where a failure may not recur, the time budget
      * ends the search, and the origin of the result then says so.
      */
-    public Failure shrink(Failure failure) throws InterruptedException {
+    public Failure shrink(Failure failure, boolean first) throws InterruptedException {
         Rule rule = failure.finding().rule();
         if (failure.scenario().steps().isEmpty()) {
             return failure;
         }
         Failure[] best = {failure};
+        int[] playsLeft = {first ? EXTRA_PLAYS : 0};
         boolean[] unfinished = {false};
         Set<List<Step>> tried = new HashSet<>();
         // The shared budget keeps a run with many failures short.
@@ -51,7 +52,7 @@ public final class FailureShrinker {
                     if (tried.contains(candidate.steps())) {
                         return false;
                     }
-                    if (playsLeft-- <= 0) {
+                    if (playsLeft[0]-- <= 0) {
                         unfinished[0] = true;
                         return false;
                     }
@@ -83,7 +84,7 @@ public final class FailureShrinker {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        playsLeft = 0;
+
         Failure last = best[0];
         String mark = last.equals(failure) ? ", not shrunk" : ", not shrunk completely";
         Scenario marked = new Scenario(

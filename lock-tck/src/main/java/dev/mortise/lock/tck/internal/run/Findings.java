@@ -128,10 +128,12 @@ public final class Findings {
         suspects.add(suspect);
     }
 
-    /** The five shortest suspects. */
+    /** The five shortest suspects. Those that may be timeouts come last. */
     synchronized List<Failure> suspects() {
         return suspects.stream()
-                .sorted(Comparator.comparingInt(each -> each.scenario().steps().size()))
+                .sorted(Comparator.comparing(
+                                (Failure each) -> !each.history().failedCalls().contains(History.PERMANENT))
+                        .thenComparingInt(each -> each.scenario().steps().size()))
                 .limit(5)
                 .toList();
     }

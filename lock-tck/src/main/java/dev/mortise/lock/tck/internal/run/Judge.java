@@ -129,10 +129,10 @@ record Judge(
         };
     }
 
-    /** Whether one of the calls that threw does so in three replays too. */
+    /** Whether one of the calls that threw does so in a replay too, or in three if it may have timed out. */
     boolean throwsAgain(Scenario scenario, History first, Duration lease, Place at) throws InterruptedException {
         Set<String> calls = first.failedCalls();
-        for (int again = 0; again < 3 && !calls.isEmpty(); again++) {
+        for (int again = 0; again < (calls.contains(History.PERMANENT) ? 1 : 3) && !calls.isEmpty(); again++) {
             calls.retainAll(player(scenario, lease, at).play().failedCalls());
         }
         return !calls.isEmpty();

@@ -10,6 +10,7 @@ import java.util.Map;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
@@ -84,11 +85,16 @@ public final class Progress {
                     print(open.isEmpty() ? status.get() : open);
                 }
             }
+            return Parallel.result(task);
+        } catch (ExecutionException e) {
+            if (e.getCause() instanceof Error error) {
+                throw error;
+            }
+            throw e;
         } finally {
             task.cancel(true);
             worker.join();
         }
-        return Parallel.result(task);
     }
 
     public void print(String line) {

@@ -31,6 +31,7 @@ import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
@@ -60,10 +61,9 @@ public final class Trial implements AutoCloseable {
     private final Settings settings;
     private final Guarantees guarantees;
 
-    /** Whether a call has timed out, which can explain any failure but {@link #twoHolders}. */
-    volatile boolean timedOut;
+    private final AtomicInteger timeouts = new AtomicInteger();
 
-    volatile @Nullable String twoHolders;
+    volatile @Nullable String unsafe;
 
     Trial(Trials trials) {
         this.trials = trials;
@@ -168,7 +168,12 @@ public final class Trial implements AutoCloseable {
 
     /** A backend that closes with the trial, and retries as {@link Timeouts} does. */
     public LockBackend connect() {
-        return Timeouts.retrying(connectWithoutRetries(), () -> timedOut = true);
+        return Timeouts.retrying(connectWithoutRetries(), timeouts::incrementAndGet);
+    }
+
+    /** The transient failures of such backends. One can explain any violation but that of {@link #requireSafe}. */
+    public int timeouts() {
+        return timeouts.get();
     }
 
     public LockBackend connectWithoutRetries() {
@@ -300,10 +305,10 @@ public final class Trial implements AutoCloseable {
         }
     }
 
-    /** As {@link #require}, for a failure that shows two holders. No retry of the trial discards it. */
-    public void requireOneHolder(boolean condition, String failure) {
+    /** As {@link #require}, for a failure that shows two holders or a wrong token. No retry of the trial discards it. */
+    public void requireSafe(boolean condition, String failure) {
         if (!condition) {
-            twoHolders = failure;
+            unsafe = failure;
             throw new AssertionError(failure);
         }
     }

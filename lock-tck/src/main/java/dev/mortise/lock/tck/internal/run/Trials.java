@@ -48,12 +48,12 @@ public record Trials(Store store, Settings settings, Clients clients, ProxyContr
                 return RuleResult.skipped(rule, String.valueOf(e.getMessage()));
             } catch (Exception | AssertionError e) {
                 Throwable thrown = e instanceof ExecutionException ? e.getCause() : e;
-                int most = trial.timedOut || Timeouts.isTransient(thrown)
+                int most = trial.timeouts() > 0 || Timeouts.isTransient(thrown)
                         ? RUNS
                         : thrown instanceof AssertionError ? 1 : 2;
-                thrown = trial.twoHolders == null ? thrown : new AssertionError(trial.twoHolders);
+                thrown = trial.unsafe == null ? thrown : new AssertionError(trial.unsafe);
                 // In chapter 8, a call that times out is the subject.
-                if (runs >= most || trial.twoHolders != null || rule.scope == Rule.Scope.ROUTINE) {
+                if (runs >= most || trial.unsafe != null || rule.scope == Rule.Scope.ROUTINE) {
                     String seen =
                             thrown instanceof AssertionError broken ? broken.getMessage() : "a call threw " + thrown;
                     return failed(

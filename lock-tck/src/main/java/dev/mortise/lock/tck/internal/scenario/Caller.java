@@ -384,7 +384,7 @@ final class Caller {
                         new History.Finding(Rule.R7_3, "an adopt with the holder's token but another owner succeeded"));
             }
         } catch (RuntimeException e) {
-            history.unanswered(Op.ADOPT, e.toString());
+            history.unanswered(Op.ADOPT, e);
         }
     }
 
@@ -487,7 +487,7 @@ final class Caller {
                 history.broken(new History.Finding(Rule.R2_5, "a release threw " + thrown));
             }
         } else {
-            history.unanswered(op, thrown.toString());
+            history.unanswered(op, thrown);
         }
         // A delayed request can still execute. The rival's own call must not wait for that.
         if (cut != null && of.client != 1) {

@@ -102,7 +102,7 @@ record Observer(
     }
 
     private void failed(Op op, int client, String name, long invoked, RuntimeException thrown) {
-        history.unanswered(op, thrown.toString());
+        history.unanswered(op, thrown);
         history.add(Event.of(client, -1, label(name), op, Outcome.UNKNOWN, invoked, clock.now()));
     }
 

@@ -77,7 +77,7 @@ public final class ConnectionTrials {
         }
         one.close();
         Attempt attempt = other.acquire(trial.claim(claim.name()), Duration.ZERO);
-        trial.requireOneHolder(
+        trial.requireSafe(
                 attempt.grant().isEmpty() || overdue(grant),
                 "outlivesClient is declared, but another client got the lock right after the holder's client closed");
         require(

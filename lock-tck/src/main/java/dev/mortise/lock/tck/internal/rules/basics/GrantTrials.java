@@ -2,7 +2,6 @@ package dev.mortise.lock.tck.internal.rules.basics;
 
 import static dev.mortise.lock.tck.internal.run.Trial.acquire;
 import static dev.mortise.lock.tck.internal.run.Trial.overdue;
-import static dev.mortise.lock.tck.internal.run.Trial.require;
 import static dev.mortise.lock.tck.internal.run.Trial.sleepUntil;
 import static dev.mortise.lock.tck.internal.run.Trial.start;
 import static dev.mortise.lock.tck.internal.run.Trial.tryAcquire;
@@ -53,7 +52,7 @@ public final class GrantTrials {
         }
         boolean granted = Parallel.result(acquire).isPresent();
         boolean renewed = Parallel.result(renewal).live().stream().anyMatch(grant -> !overdue(grant));
-        trial.requireOneHolder(
+        trial.requireSafe(
                 !(granted && renewed),
                 "a renewal and another client's acquire waited in the store, and both succeeded");
         other.release(rival);
@@ -70,7 +69,8 @@ public final class GrantTrials {
             if (grant.isPresent()) {
                 long token = grant.get().token();
                 client.release(grant.get().claim());
-                require(token > last, "acquire " + i + " of one lock got token " + token + ", after token " + last);
+                trial.requireSafe(
+                        token > last, "acquire " + i + " of one lock got token " + token + ", after token " + last);
                 last = token;
             }
         }

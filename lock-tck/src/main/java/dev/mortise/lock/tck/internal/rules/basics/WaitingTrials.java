@@ -127,7 +127,7 @@ public final class WaitingTrials {
 
     private void requireKept(Grant grant, LockBackend rival) throws InterruptedException {
         Claim next = releaseLater(rival, Trial.claim(grant.name(), trial.lease()));
-        trial.requireOneHolder(
+        trial.requireSafe(
                 rival.acquire(next, Duration.ZERO).grant().isEmpty() || overdue(grant),
                 "another client got the lock while the grant after a wait was live");
     }
@@ -200,7 +200,7 @@ public final class WaitingTrials {
         Future<Attempt> call = start(() -> other.acquire(claim, patience));
         trial.closeLater(() -> call.cancel(true));
         Attempt attempt = await(call, limit, "an acquire of a held lock with a patience of " + patience);
-        trial.requireOneHolder(attempt.grant().isEmpty(), "a held lock was granted");
+        trial.requireSafe(attempt.grant().isEmpty(), "a held lock was granted");
         return held;
     }
 

@@ -62,7 +62,7 @@ public final class DetachTrials {
         Check polled = (ticket, which) -> {
             long latest = trial.latestEnd(ticket.lease().multipliedBy(1 + quarantine));
             Grant grant = trial.acquireBy(latest, next, ticket.name(), which + " blocked the lock after its lease");
-            trial.requireOneHolder(Trial.overdue(ticket), which + " freed the lock before the end of its lease");
+            trial.requireSafe(Trial.overdue(ticket), which + " freed the lock before the end of its lease");
             next.release(grant.claim());
         };
         // A quarantine may begin only when an acquire finds the expired claim.
@@ -158,7 +158,7 @@ public final class DetachTrials {
             Optional<Grant> adopted = adopt(trial, heir, ticket, "a detached claim with a waiter");
             trial.pause(0.1);
             if (adopted.isPresent()) {
-                trial.requireOneHolder(
+                trial.requireSafe(
                         !waiter.isDone() || waiter.isCompletedExceptionally() || Trial.overdue(adopted.get()),
                         "a wait ended while the heir held the lock");
                 heir.release(adopted.get().claim());

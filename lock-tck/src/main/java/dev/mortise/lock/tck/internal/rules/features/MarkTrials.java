@@ -38,6 +38,12 @@ public final class MarkTrials {
             boolean fresh = trial.settings().alone() && round % 2 == 1;
             race(trial, backends, fresh ? trial.newName() : name, fresh ? 0 : round);
         }
+        // The retries must not hide a conflict. Unlike a timeout, it does not occur in many more calls without a race.
+        int racing = trial.timeouts();
+        for (int calls = 0; trial.timeouts() < 2 * racing; calls++) {
+            require(calls < 20 * rounds, racing + " simultaneous advances threw, where they should have been refused");
+            read(trial, backends.get(0), name);
+        }
         return rounds;
     }
 
@@ -54,7 +60,7 @@ public final class MarkTrials {
                 refused(response, from + 1, "an advance that lost a race");
             }
         });
-        trial.requireOneHolder(winners.get() <= 1, winners + " simultaneous advances from " + from + " succeeded");
+        trial.requireSafe(winners.get() <= 1, winners + " simultaneous advances from " + from + " succeeded");
         if (winners.get() == 1) {
             refused(read(trial, backends.get(0), name), from + 1, "a read after a race");
         }

@@ -33,14 +33,13 @@ public final class RecipeTrials {
         Duration time = trial.longLease();
         String name = trial.newName();
         one.all(name, name + "/2")
-                .run(leases ->
-                        trial.requireOneHolder(!two.lock(name).asLock().tryLock(), "a set did not hold its name"));
+                .run(leases -> trial.requireSafe(!two.lock(name).asLock().tryLock(), "a set did not hold its name"));
         one.permits(name, 1)
-                .run(lease -> trial.requireOneHolder(
+                .run(lease -> trial.requireSafe(
                         two.permits(name, 1).tryAcquire(now).isEmpty(), "two clients got one permit"));
         one.shared(name).read(lease -> {
             require(two.shared(name).tryRead(time, reader -> {}), "a reader kept another out");
-            trial.requireOneHolder(!two.shared(name).tryWrite(now, writer -> {}), "a writer passed a reader");
+            trial.requireSafe(!two.shared(name).tryWrite(now, writer -> {}), "a writer passed a reader");
         });
         require(two.shared(name).tryWrite(time, writer -> {}), "a writer did not get a free shared lock");
         CompletableFuture<Boolean> led = new CompletableFuture<>();

@@ -105,8 +105,7 @@ public final class RevokeTrials {
         long latest =
                 trial.latestEnd(freeIn.multipliedBy(2)) + trial.seconds(10).toNanos();
         Grant grant = trial.acquireBy(latest, next, name, "a revoked lock did not become free");
-        trial.requireOneHolder(
-                !reliesOnLease.getAsBoolean(), "a revoked lock was granted before its holder's deadline");
+        trial.requireSafe(!reliesOnLease.getAsBoolean(), "a revoked lock was granted before its holder's deadline");
         return grant;
     }
 }
