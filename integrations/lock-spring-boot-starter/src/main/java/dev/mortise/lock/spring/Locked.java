@@ -62,7 +62,8 @@ public @interface Locked {
     String atMostEvery() default "";
 
     /**
-     * As {@link #atMostEvery}, but only a call that returned, and whose transaction committed, counts. Any exception rolls
+     * As {@link #atMostEvery}, but only a call that returned, and whose transaction committed, counts. The interval begins
+     * at the start of that call. Any exception rolls
      * that transaction back, unless {@code noRollbackFor} names it. If the call fails or its process dies, an instance that is
      * still waiting, for its {@link #patience}, runs it. The caller must not have a transaction open that the method joins.
      */
@@ -74,6 +75,14 @@ public @interface Locked {
      * {@code Optional}, and the caller must not have a transaction open that it joins.
      */
     String onceFor() default "";
+
+    /**
+     * Ends the lease this long after it was acquired, such as {@code 30m}, so that a hung call does not block the other
+     * instances. The default is no limit. The method keeps running, so only a fence stops its writes; its transaction rolls
+     * back. A nested call that re-enters a lock keeps the outer call's limit. It cannot be combined with {@link #onceFor},
+     * {@link #mode} or {@link #permits}.
+     */
+    String holdAtMost() default "";
 
     /** {@code READ} and {@code WRITE} use the {@link dev.mortise.lock.SharedLock} of this name. */
     Mode mode() default Mode.EXCLUSIVE;

@@ -1,5 +1,6 @@
 package dev.mortise.lock.spring.internal.call;
 
+import dev.mortise.lock.Job;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.LockClient;
@@ -67,7 +68,8 @@ final class CallLocks {
             LockClient client, LockedMethod method, LockedMethod.Kind kind, String name, Duration patience)
             throws InterruptedException {
         if (kind == LockedMethod.Kind.AT_MOST_EVERY) {
-            return client.job(name).tryAcquireAtMostEvery(method.interval()).map(lease -> {
+            Job job = client.job(name).holdAtMost(method.holdAtMost());
+            return job.tryAcquireAtMostEvery(method.interval()).map(lease -> {
                 // The thread can re-enter the lock for as long as its transaction keeps it.
                 ThreadLock view = client.lock(name).asLock();
                 view.lockWith(lease);
@@ -95,14 +97,14 @@ final class CallLocks {
             Optional<Lease> lease = switch (kind) {
                 case READ -> client.shared(name).tryAcquireRead(patience);
                 case WRITE -> client.shared(name).tryAcquireWrite(patience);
-                default -> client.lock(name).tryAcquire(patience);
+                default -> client.lock(name).holdAtMost(method.holdAtMost()).tryAcquire(patience);
             };
             return lease.map(CallLocks::forAnyThread);
         }
         ThreadLock lock = switch (kind) {
             case READ -> client.shared(name).readLock();
             case WRITE -> client.shared(name).writeLock();
-            default -> client.lock(name).asLock();
+            default -> client.lock(name).holdAtMost(method.holdAtMost()).asLock();
         };
         return lock.tryLock(patience.toNanos(), TimeUnit.NANOSECONDS)
                 ? Optional.of(new Held(lock.lease(), lock::unlock))

@@ -158,8 +158,14 @@ final class LockedCall {
         try {
             outcome = switch (method.kind()) {
                 case ONCE -> client.once(name, method.interval()).run(method.patience(), body);
-                case UNTIL_DONE -> client.job(name).untilDoneEvery(method.interval(), method.patience(), body);
-                default -> client.job(name).atMostEvery(method.interval(), Duration.ZERO, body);
+                case UNTIL_DONE ->
+                    client.job(name)
+                            .holdAtMost(method.holdAtMost())
+                            .untilDoneEvery(method.interval(), method.patience(), body);
+                default ->
+                    client.job(name)
+                            .holdAtMost(method.holdAtMost())
+                            .atMostEvery(method.interval(), Duration.ZERO, body);
             };
         } catch (RolledBack e) {
             return result;

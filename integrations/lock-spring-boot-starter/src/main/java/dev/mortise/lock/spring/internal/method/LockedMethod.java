@@ -12,6 +12,7 @@ import dev.mortise.lock.spring.Locked;
 import java.lang.System.Logger.Level;
 import java.lang.reflect.Method;
 import java.time.Duration;
+import java.time.temporal.ChronoUnit;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
@@ -63,6 +64,7 @@ public final class LockedMethod {
     private final Kind kind;
     private final Duration interval;
     private final Duration patience;
+    private final Duration holdAtMost;
     private final @Nullable TransactionAttribute transaction;
     private final Set<String> warnings = ConcurrentHashMap.newKeySet();
 
@@ -80,6 +82,7 @@ public final class LockedMethod {
                 .orElse(Duration.ZERO);
         patience = duration("patience", locked.patience(), environment)
                 .orElse(skipsIfBusy() ? Duration.ZERO : DEFAULT_PATIENCE);
+        holdAtMost = duration("holdAtMost", locked.holdAtMost(), environment).orElse(ChronoUnit.FOREVER.getDuration());
         transaction = locked.fenced() || kind.recordsSuccess()
                 ? new AnnotationTransactionAttributeSource(false).getTransactionAttribute(method, target)
                 : null;
@@ -127,6 +130,10 @@ public final class LockedMethod {
                 kind != Kind.ONCE || key != null || method.getParameterCount() == 0,
                 "onceFor would skip calls with other arguments too; give a key, such as the event's id");
         require(locked.permits() >= 0 && locked.permits() <= MOST_PERMITS, "permits must be 1 to " + MOST_PERMITS);
+        require(!holdAtMost.isZero(), "holdAtMost must be longer than 0; remove it for no limit");
+        require(
+                locked.holdAtMost().isEmpty() || kind == Kind.PLAIN || isJob(),
+                "holdAtMost is for plain locks and jobs; remove it from a method with onceFor, mode or permits");
         require(locked.stakes().length < 2, "give only one value for stakes");
         require(
                 !kind.recordsSuccess()
@@ -169,6 +176,10 @@ public final class LockedMethod {
     /** The duration of {@code atMostEvery}, {@code untilDoneEvery} or {@code onceFor}. */
     public Duration interval() {
         return interval;
+    }
+
+    public Duration holdAtMost() {
+        return holdAtMost;
     }
 
     public int permits() {

@@ -1,0 +1,143 @@
+package dev.mortise.lock.spring;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import dev.mortise.lock.LeaseLostException;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.RealTime;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BiConsumer;
+import javax.sql.DataSource;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.boot.autoconfigure.jdbc.DataSourceTransactionManagerAutoConfiguration;
+import org.springframework.boot.autoconfigure.transaction.TransactionAutoConfiguration;
+import org.springframework.transaction.annotation.Transactional;
+
+/** A hung call loses its lock to another instance, and its late transaction rolls back. */
+class HoldAtMostTest extends Applications {
+    private static final Duration PATIENCE = Duration.ofSeconds(30);
+
+    static class Reports {
+        @Locked(name = "report", holdAtMost = "${limit}")
+        @Transactional
+        public void plain(Runnable work) {
+            work.run();
+        }
+
+        @Locked(name = "report", holdAtMost = "${limit}", fenced = true)
+        @Transactional
+        public void fenced(Runnable work) {
+            work.run();
+        }
+
+        @Locked(name = "report", holdAtMost = "${limit}", atMostEvery = "1ms")
+        @Transactional
+        public void atMost(Runnable work) {
+            work.run();
+        }
+
+        @Locked(name = "report", holdAtMost = "${limit}", untilDoneEvery = "1h")
+        @Transactional
+        public void untilDone(Runnable work) {
+            work.run();
+        }
+
+        @Locked(name = "report", holdAtMost = "${limit}")
+        public CompletableFuture<String> later(CompletableFuture<String> work) {
+            return work;
+        }
+    }
+
+    @RealTime
+    @ParameterizedTest
+    @CsvSource({"plain,false", "plain,true", "fenced,false", "atMost,false", "atMost,true", "untilDone,false"})
+    void anotherInstanceRunsAndTheLateTransactionRollsBack(String method, boolean joins) {
+        BiConsumer<Reports, Runnable> call = switch (method) {
+            case "plain" -> Reports::plain;
+            case "fenced" -> Reports::fenced;
+            case "atMost" -> Reports::atMost;
+            default -> Reports::untilDone;
+        };
+        Reports first = start(Reports.class, "limit=2s");
+        jdbc.execute("CREATE TABLE report (author varchar)");
+        starter(DataSourceTransactionManagerAutoConfiguration.class, TransactionAutoConfiguration.class)
+                .withBean(LockClient.class, () -> rival)
+                .withBean(DataSource.class, jdbc::getDataSource)
+                .withBean(Reports.class)
+                .withPropertyValues("limit=1h")
+                .run(other -> {
+                    Runnable second = () -> call.accept(
+                            other.getBean(Reports.class), () -> jdbc.update("INSERT INTO report VALUES ('second')"));
+                    // The hung transaction has locked the fence's row, so a fenced call must wait for its end.
+                    boolean waits = method.equals("fenced");
+                    Runnable hung = () -> call.accept(first, () -> {
+                        jdbc.update("INSERT INTO report VALUES ('hung')");
+                        await().atMost(PATIENCE).until(() -> !isHeld("report"));
+                        if (!waits) {
+                            CompletableFuture.runAsync(second).join();
+                        }
+                    });
+                    assertThatThrownBy(joins ? () -> transaction.executeWithoutResult(status -> hung.run()) : hung::run)
+                            .isInstanceOf(LeaseLostException.class);
+                    if (waits) {
+                        second.run();
+                    }
+                    assertThat(jdbc.queryForList("SELECT author FROM report", String.class))
+                            .containsExactly("second");
+                });
+    }
+
+    @RealTime
+    @Test
+    void aFutureThatHangsLosesItsLock() throws Exception {
+        CompletableFuture<String> work = new CompletableFuture<>();
+        CompletableFuture<String> result = start(Reports.class, "limit=2s").later(work);
+        assertThat(rival.lock("report").tryRun(PATIENCE, lease -> work.complete("late")))
+                .isTrue();
+        assertThatThrownBy(result::join).hasCauseInstanceOf(LeaseLostException.class);
+    }
+
+    static class Once {
+        @Locked(name = "a", holdAtMost = "1m", onceFor = "1h")
+        public void work() {}
+    }
+
+    static class Permits {
+        @Locked(name = "a", holdAtMost = "1m", permits = 2)
+        public void work() {}
+    }
+
+    static class Read {
+        @Locked(name = "a", holdAtMost = "1m", mode = Locked.Mode.READ)
+        public void work() {}
+    }
+
+    static class Write {
+        @Locked(name = "a", holdAtMost = "1m", mode = Locked.Mode.WRITE)
+        public void work() {}
+    }
+
+    static class Zero {
+        @Locked(name = "a", holdAtMost = "0")
+        public void work() {}
+    }
+
+    static class Negative {
+        @Locked(name = "a", holdAtMost = "-PT1S")
+        public void work() {}
+    }
+
+    @ParameterizedTest
+    @ValueSource(classes = {Once.class, Permits.class, Read.class, Write.class, Zero.class, Negative.class})
+    void startUpRefusesALimitThatCannotApply(Class<?> bean) {
+        application()
+                .withBean(bean)
+                .run(failed -> assertThat(failed).getFailure().hasMessageContaining("holdAtMost"));
+    }
+}
