@@ -13,7 +13,7 @@ public final class Leader {
 
     public static void main(String[] args) throws Exception {
         Options.run(args, Map.of("--work", "1s"), options -> {
-            Duration work = options.duration("--work");
+            long heartbeatMillis = options.duration("--work").toMillis();
             Database database = options.database("heartbeats (term INTEGER)");
             LockClient locks = options.connect();
             // Closing the client ends the term, so that another candidate need not wait for the lease to expire.
@@ -23,7 +23,7 @@ public final class Leader {
                 while (true) {
                     database.execute(lease, "INSERT INTO heartbeats VALUES (?)", lease.token());
                     System.out.println("leading in term " + lease.token());
-                    Thread.sleep(work.toMillis());
+                    Thread.sleep(heartbeatMillis);
                 }
             });
             Thread follower = new Thread(() -> follow(election));

@@ -24,18 +24,24 @@ public final class NightlyJob {
                         : Instant.parse(first).toEpochMilli();
                 for (int round = 0; round < options.number("--rounds"); round++) {
                     Thread.sleep(Math.max(0, slot - System.currentTimeMillis()));
-                    fire(locks, database, Instant.ofEpochMilli(slot), options.duration("--work"));
+                    fire(locks, database, Instant.ofEpochMilli(slot), new Reports(options.duration("--work")));
                     slot += period;
                 }
             }
         });
     }
 
-    private static void fire(LockClient locks, Database database, Instant scheduled, Duration work) throws Exception {
+    private record Reports(Duration work) {
+        void build(Instant scheduled) throws InterruptedException {
+            System.out.println("started " + scheduled);
+            Thread.sleep(work.toMillis());
+        }
+    }
+
+    private static void fire(LockClient locks, Database database, Instant scheduled, Reports reports) throws Exception {
         try {
             Outcome outcome = locks.job("nightly-report").untilDone(scheduled, Duration.ofHours(1), lease -> {
-                System.out.println("started " + scheduled);
-                Thread.sleep(work.toMillis());
+                reports.build(scheduled);
                 database.execute(lease, "INSERT INTO reports VALUES (?, ?)", scheduled.toString(), lease.token());
             });
             System.out.println(outcome + " " + scheduled);

@@ -14,10 +14,18 @@ import javax.sql.DataSource;
 public final class Webhook {
     private Webhook() {}
 
+    /** Stands for a slow request to the event's sender. */
+    private record Sender(Duration work) {
+        void verify(String event) throws InterruptedException {
+            System.out.println("handling " + event);
+            Thread.sleep(work.toMillis());
+        }
+    }
+
     public static void main(String[] args) throws Exception {
         Options.run(args, Map.of("--remember", "3d", "--work", "1s"), options -> {
             Duration memory = options.duration("--remember");
-            Duration work = options.duration("--work");
+            Sender sender = new Sender(options.duration("--work"));
             LockClient locks = options.connectWithHandover();
             DataSource dataSource =
                     options.database("events (id TEXT, payload TEXT)").dataSource();
@@ -26,8 +34,7 @@ public final class Webhook {
             // Http replies 503 if the handler throws.
             http.route("POST", "/events/", (event, payload) -> {
                 Outcome outcome = locks.once("webhook/" + event, memory).run(lease -> {
-                    System.out.println("handling " + event);
-                    Thread.sleep(work.toMillis());
+                    sender.verify(event);
                     fence.transaction(dataSource, lease, connection -> {
                         boolean isNew = query(connection, "SELECT id FROM events WHERE id = ?", event)
                                 .isEmpty();

@@ -31,10 +31,12 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Every Java block in the guides is code that the build compiles. The tests here are those without a program. */
 class GuidesTest {
-    private static final Pattern JAVA_BLOCK = Pattern.compile("```java\n(.*?)```", Pattern.DOTALL);
+    /** {@code SpringGuideTest} compiles the blocks that are whole files. */
+    private static final Pattern JAVA_BLOCK = Pattern.compile("```java\n(?!package )(.*?)```", Pattern.DOTALL);
 
     private final LockClient locks = LockClient.builder(new InMemoryBackend()).build();
     private final List<Long> ledger = new ArrayList<>();
+    private final List<String> exports = new ArrayList<>();
 
     @AfterEach
     void close() {
@@ -56,7 +58,7 @@ class GuidesTest {
         StringBuilder sources = new StringBuilder();
         for (String folder : List.of(
                 "src",
-                "../spring-boot/src",
+                "../../integrations/acceptance/src/test/java",
                 "../existing-lock/src",
                 "../../lock-etcd/src/test/java",
                 "../../lock-mongodb/src/test/java")) {
@@ -69,6 +71,7 @@ class GuidesTest {
         assertThat(guides).isNotEmpty();
         guides.add(Path.of("../../docs/spring.md"));
         guides.add(Path.of("../../docs/using.md"));
+        guides.add(Path.of("../../docs/safety.md"));
         for (Path guide : guides) {
             assertThat(JAVA_BLOCK.matcher(Files.readString(guide)).results().map(block -> block.group(1)))
                     .as(guide.toString())
@@ -119,7 +122,7 @@ class GuidesTest {
     void interval() throws Exception {
         for (int server = 0; server < 3; server++) {
             Outcome outcome = locks.job("refresh")
-                    .atMostEvery(Duration.ofMinutes(55), Duration.ZERO, lease -> ledger.add(lease.token()));
+                    .atMostEvery(Duration.ofMinutes(55), Duration.ZERO, lease -> refreshPrices(lease.token()));
             assertThat(outcome).isEqualTo(server == 0 ? Outcome.RAN : Outcome.ALREADY_DONE);
         }
     }
@@ -129,7 +132,7 @@ class GuidesTest {
         ThreadLock lock = locks.lock("invoice-42").asLock();
         lock.lock();
         try {
-            ledger.add(lock.lease().token());
+            payInvoice(42, lock.lease().token());
         } finally {
             lock.unlock();
         }
@@ -139,23 +142,23 @@ class GuidesTest {
 
     @Test
     void permits() throws Exception {
-        List<String> exports = new ArrayList<>();
-        locks.permits("export", 3).run(lease -> exports.add(lease.name()));
+
+        locks.permits("export", 3).run(lease -> exportOrders());
         assertThat(exports).singleElement().asString().matches("export#permit-[012]");
     }
 
     @Test
     void severalPermits() throws Exception {
-        List<String> exports = new ArrayList<>();
-        locks.permits("export", 3).run(2, leases -> leases.forEach(lease -> exports.add(lease.name())));
+
+        locks.permits("export", 3).run(2, leases -> exportOrders());
         assertThat(exports).hasSize(2).doesNotHaveDuplicates();
     }
 
     @Test
     void severalNames() throws Exception {
         locks.all("account/1", "account/2").run(leases -> {
-            ledger.add(leases.get("account/1").token());
-            ledger.add(leases.get("account/2").token());
+            book("account/1", -100, leases.get("account/1").token());
+            book("account/2", 100, leases.get("account/2").token());
         });
         assertThat(ledger).hasSize(2);
     }
@@ -174,13 +177,13 @@ class GuidesTest {
     @Test
     void sharedLock() throws Exception {
         SharedLock catalog = locks.shared("catalog");
-        catalog.read(lease -> ledger.add(lease.token()));
-        catalog.write(lease -> ledger.add(lease.token()));
+        catalog.read(lease -> printPrices(lease.token()));
+        catalog.write(lease -> refreshPrices(lease.token()));
 
         ThreadLock reader = catalog.readLock();
         reader.lock();
         try {
-            ledger.add(reader.lease().token());
+            printPrices(reader.lease().token());
         } finally {
             reader.unlock();
         }
@@ -193,9 +196,33 @@ class GuidesTest {
         Election election =
                 locks.lock("leader").elect(lease -> consumers.start(lease.token()), lease -> consumers.stopAndWait());
         await().atMost(Programs.PATIENCE).until(() -> consumers.term > 0);
+        election.lease().ifPresent(lease -> refreshPrices(lease.token()));
+        assertThat(ledger).containsExactly(consumers.term);
         election.close();
         election.await();
         assertThat(consumers.term).isZero();
+    }
+
+    private void refreshPrices(long token) {
+        ledger.add(token);
+    }
+
+    private void printPrices(long token) {
+        ledger.add(token);
+    }
+
+    private void payInvoice(int id, long token) {
+        ledger.add(token);
+    }
+
+    private void book(String account, int amount, long token) {
+        ledger.add(token);
+    }
+
+    private void exportOrders() {
+        locks.holders("export#permit-", 10).keySet().stream()
+                .filter(name -> name.matches(".*-\\d"))
+                .forEach(exports::add);
     }
 
     private static final class Consumers {

@@ -9,6 +9,7 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.VirtualTime;
+import dev.mortise.lock.spi.Holder;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -23,7 +24,8 @@ class UsingTest {
     private final VirtualTime clock = new VirtualTime();
     private final InMemoryBackend memory = new InMemoryBackend(clock);
     private final LockClient locks = LockClient.builder(memory).time(clock).build();
-    private final LockClient other = LockClient.builder(memory).time(clock).build();
+    private final LockClient other =
+            LockClient.builder(memory).label("web-2").time(clock).build();
     private final List<Long> written = new CopyOnWriteArrayList<>();
     private Runnable duringWrite = () -> {};
 
@@ -44,6 +46,8 @@ class UsingTest {
         try (Lease held = other.lock("report").acquire()) {
             boolean ran = locks.lock("report").tryRun(lease -> write(lease.token()));
             assertThat(ran).isFalse();
+            String who = locks.holder("report").map(Holder::label).orElse("nobody");
+            assertThat(who).isEqualTo("web-2");
         }
         assertThat(written).isEmpty();
     }

@@ -15,7 +15,7 @@ final class OutsideBuild {
             List.of(System.getProperty("mortise.boot-versions").split(",", -1));
 
     private final Path folder;
-    private final PrivateMaven maven;
+    final PrivateMaven maven;
 
     OutsideBuild(Path folder) throws IOException {
         this.folder = folder;

@@ -15,6 +15,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.FieldSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
@@ -87,6 +88,15 @@ class PackagesTest {
                         .distinct())
                 .as(jars.toString())
                 .hasSize(1);
+    }
+
+    @ParameterizedTest
+    @FieldSource("dev.mortise.acceptance.OutsideBuild#BOOT_VERSIONS")
+    void theSpringGuideWorksAsPrinted(String boot) throws Exception {
+        SpringGuide guide = new SpringGuide(maven, folder, boot);
+        guide.runJob("");
+        guide.runJob(SpringGuide.block("Without a database", "xml"));
+        guide.runDeposit();
     }
 
     @Test
@@ -184,6 +194,7 @@ class PackagesTest {
         assertThat(PrivateMaven.exec(
                         place, link, "run", "a b", "-s", "jdbc:sqlite:locks.db", "-c", "echo \"$MORTISE_LOCK\""))
                 .isEqualTo("a b\n");
+        assertThat(PrivateMaven.exec(place, link, "--version")).contains("mortise " + PrivateMaven.VERSION);
         assertThat(PrivateMaven.exec(place, link, "stores"))
                 .contains("etcd", "redis", "redlock", "zookeeper", "mongodb", "jdbc:mysql");
         assertThat(PrivateMaven.exec(place, link, "--help")).contains("redis://cache", "Durations:", "Examples:");

@@ -1,0 +1,71 @@
+package dev.mortise.acceptance;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.mortise.lock.ChildJvm;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.jdbc.PostgresServer;
+import dev.mortise.lock.redis.RedisServer;
+import dev.mortise.lock.tck.testing.ServerProcess;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+
+/** Pastes the samples of {@code docs/spring.md} into empty projects, and runs them. Only the servers' ports differ. */
+record SpringGuide(PrivateMaven maven, Path folder, String boot) {
+    static String block(String heading, String language) throws IOException {
+        return Files.readString(PrivateMaven.ROOT.resolve("docs/spring.md"))
+                .split("# " + heading + "\n", 2)[1]
+                .split("```" + language + "\n", 2)[1]
+                .split("```", 2)[0];
+    }
+
+    private String build(String heading, String exclusions) throws Exception {
+        Path project = Files.createTempDirectory(folder, "guide");
+        String dependencies = block(heading, "xml").replaceFirst("</dependency>", exclusions + "$0");
+        Files.writeString(
+                project.resolve("pom.xml"),
+                Files.readString(Path.of("src/test/resources/outside-pom.xml"))
+                        .replace("BOOT_VERSION", boot)
+                        .replaceFirst(
+                                "(?s)<dependencyManagement>.*<!-- DEPENDENCIES -->", "<dependencies>" + dependencies));
+        Path main = project.resolve("src/main");
+        Files.writeString(
+                Files.createDirectories(main.resolve("resources")).resolve("application.properties"),
+                block(heading, "properties"));
+        Files.writeString(
+                Files.createDirectories(main.resolve("java/com/example/demo")).resolve("DemoApplication.java"),
+                block(heading, "java"));
+        maven.run(project, "-Dmaven.test.skip", "package");
+        return project.resolve("target/outside-1.jar").toString();
+    }
+
+    void runJob(String exclusions) throws Exception {
+        String jar = build("An hourly job", exclusions);
+        try (RedisServer redis = new RedisServer();
+                LockClient other = LockClient.connect("redis://127.0.0.1:" + redis.port());
+                ServerProcess application = new ServerProcess()) {
+            application.start(
+                    attempt -> ChildJvm.java(List.of("-jar", jar, "--spring.data.redis.port=" + redis.port())),
+                    () -> application.log().contains("writing the report"));
+            assertThat(other.job("report").mark().orElseThrow())
+                    .isAfter(Instant.now().plus(Duration.ofMinutes(50)));
+            assertThat(application.log()).doesNotContain("commons-pool2", "ERROR");
+        }
+    }
+
+    void runDeposit() throws Exception {
+        String jar = build("A fenced deposit", "");
+        try (PostgresServer postgres = new PostgresServer()) {
+            postgres.sql("CREATE USER app PASSWORD 'secret'", "CREATE DATABASE app OWNER app");
+            String[] command = ChildJvm.java(List.of("-jar", jar, "--spring.datasource.url=" + postgres.url("app")))
+                    .command()
+                    .toArray(String[]::new);
+            assertThat(PrivateMaven.exec(folder, command)).contains("balance 100");
+            assertThat(PrivateMaven.exec(folder, command)).contains("balance 200");
+        }
+    }
+}
