@@ -20,19 +20,21 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A lock's name and the options of its leases. It is immutable and thread-safe, and {@link LockClient#lock} creates one
- * without I/O.
+ * Lets one holder at a time, among all clients of a store, work on the resource that its name stands for.
+ *
+ * <pre>{@code
+ * DistributedLock lock = locks.lock("invoice-42");
+ * lock.run(lease -> ledger.post(invoice, lease.token()));
+ * }</pre>
+ *
+ * <p>{@link #run} waits for the lock, renews its {@link Lease} while the body runs, and releases it. A paused holder can
+ * outlast its lease, so the resource must check the token. This object is immutable and thread-safe, and {@link
+ * LockClient#lock} creates one without I/O.
  *
  * <p><b>Waiting.</b> A call waits for at most its <em>patience</em>, counted from the start of the call. Within one
  * client, the callers that wait for a name form a FIFO queue, and only the first of them sends requests. Two clients do
  * not share a queue, even in one process. An interrupt ends a wait with {@link InterruptedException}, and the client
  * removes whatever the wait left in the store.
- *
- * <p><b>Turns.</b> A lease that is released within 100 ms of the store's grant may pass to the next waiter of the same
- * client without a request. That waiter's lease has a larger token. One claim serves at most four leases in this way.
- * They must have the same length, and their callers must have been waiting when the claim was sent. Other clients see a
- * single holder. If the store ends the claim early, only the lease that holds it at that time is reported as lost.
- * There are no turns on a store that declares {@link dev.mortise.lock.spi.Guarantees#claimPerLease()}.
  *
  * <p><b>Errors.</b> A lock that another caller holds gives an empty result, not an exception. A wait retries
  * {@linkplain LockStoreException#isTransient() transient} failures until its patience ends or, without one, until the

@@ -1,4 +1,4 @@
-/** The etcd backend, for locks that must never have two holders. Resources should still check the fencing token. */
+/** The etcd backend, for high stakes. A paused holder can outlast its lease, so resources must check the token. */
 @NullMarked
 package dev.mortise.lock.etcd;
 

@@ -213,7 +213,7 @@ public final class JetcdTransport implements Transport {
         return keyWatch;
     }
 
-    /** Returns null, because jetcd resumes a broken watch by itself and hides any missed events. */
+    /** Returns null: this transport watches only single keys. */
     @Override
     public @Nullable KeyWatch watch(KeyRange keys, KeyWatch.DeletionListener listener) {
         return null;
