@@ -187,8 +187,10 @@ final class Libraries {
                 MongoClients.create("mongodb://" + target.hosts()).getDatabase("shedlock")));
     }
 
-    static Session shedLockOnRedis(Target target) {
-        return shedLock(new RedisLockProvider(lettuce(target)));
+    static Session shedLockOnRedis(Target target, boolean safeUpdate) {
+        return shedLock(new RedisLockProvider.Builder(lettuce(target))
+                .safeUpdate(safeUpdate)
+                .build());
     }
 
     static Session shedLock(ExtensibleLockProvider provider) {

@@ -21,7 +21,9 @@ enum Peer {
     RLOCK(Tier.REDIS, RLock.class, "Redisson RLock", target -> Libraries.redisson(target, false)),
     FENCED_LOCK(Tier.REDIS, RLock.class, "Redisson RFencedLock", target -> Libraries.redisson(target, true)),
     SPRING(Tier.REDIS, RedisLockRegistry.class, "Spring Integration", Libraries::spring),
-    SHEDLOCK(Tier.REDIS, LockProvider.class, "ShedLock", Libraries::shedLockOnRedis),
+    SHEDLOCK(Tier.REDIS, LockProvider.class, "ShedLock", target -> Libraries.shedLockOnRedis(target, false)),
+    SHEDLOCK_SAFE(
+            Tier.REDIS, LockProvider.class, "ShedLock safeUpdate", target -> Libraries.shedLockOnRedis(target, true)),
     FLOOR_REDIS(Tier.REDIS, FLOOR, "floor", Floors::pair),
 
     MORTISE_REDLOCK(Tier.REDLOCK, MORTISE, "Mortise", Libraries.mortise("redlock://")),
@@ -99,7 +101,7 @@ enum Peer {
             return scenario.isBusy() || scenario == Scenario.ONE_THREAD;
         }
         return switch (this) {
-            case FENCED_LOCK -> scenario.isBusy();
+            case FENCED_LOCK, SHEDLOCK_SAFE -> scenario.isBusy();
             // A held lock has no thread of its own, and JdbcLockRegistry does not renew.
             case JETCD_LOCK_KEPT, SPRING_POSTGRES, SPRING_MARIADB -> !scenario.isHeld();
             default -> true;

@@ -26,6 +26,8 @@ final class Summary {
             }
             if (tier == Tier.REDIS) {
                 matches.add(new Match(
+                        "Redis, ShedLock that checks the owner", Peer.MORTISE_REDIS, List.of(Peer.SHEDLOCK_SAFE)));
+                matches.add(new Match(
                         "Redis, fastest peer that also fences", Peer.MORTISE_REDIS, List.of(Peer.FENCED_LOCK)));
             }
         }
