@@ -3,6 +3,7 @@ package dev.mortise.lock.tck.internal.report;
 import static dev.mortise.lock.tck.internal.report.Fields.each;
 import static dev.mortise.lock.tck.internal.report.Fields.word;
 
+import dev.mortise.lock.internal.Versions;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.tck.Fault;
@@ -93,6 +94,11 @@ record JsonContent(RunRecord outcome, Overview overview, String title, String re
         return outcome.settings().delays().shortLease(outcome.guarantees(), 1);
     }
 
+    static String kitVersion() {
+        return Versions.read(JsonContent.class, "META-INF/maven/dev.mortise/lock-tck/pom.properties")
+                .orElse("unknown");
+    }
+
     static String machine() {
         return Runtime.getRuntime().availableProcessors() + " processors, " + System.getProperty("os.name") + " "
                 + System.getProperty("os.arch");
@@ -117,7 +123,8 @@ record JsonContent(RunRecord outcome, Overview overview, String title, String re
                 .with("seed", outcome.settings().seed())
                 .with("processes", findings.processes())
                 .with("machine", machine())
-                .with("java", Runtime.version().toString());
+                .with("java", Runtime.version().toString())
+                .with("kitVersion", kitVersion());
     }
 
     /** The leases for which a report shows when a lock is free again. */

@@ -31,6 +31,7 @@ record PageContent(JsonContent json, RunRecord outcome, Overview overview) {
                 outcome.failures().stream().map(RuleResult::evidence).anyMatch(e -> e != null && e.history() != null);
         String started = json.started().truncatedTo(ChronoUnit.MINUTES).toString();
         return json.all()
+                .with("kitVersion", JsonContent.kitVersion())
                 .with("started", started.replace('T', ' ').replace(":00Z", " UTC"))
                 .with("summary", summary())
                 .with("plain", outcome.isPlain())

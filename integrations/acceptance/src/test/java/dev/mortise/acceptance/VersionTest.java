@@ -1,0 +1,40 @@
+package dev.mortise.acceptance;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+class VersionTest {
+    private static final List<String> FILES = List.of(
+            "pom.xml",
+            "bom/pom.xml",
+            "lock-api/pom.xml",
+            "examples/hazelcast/pom.xml",
+            "README.md",
+            "lock-tck/README.md",
+            "docs/spring.md",
+            "docs/tutorial.md");
+
+    /** JSpecify's version may equal ours. */
+    @Test
+    void oneCommandSetsOurVersionAndNoOther(@TempDir Path folder) throws Exception {
+        Files.copy(PrivateMaven.ROOT.resolve("set-version"), folder.resolve("set-version"));
+        for (String file : FILES) {
+            Files.createDirectories(folder.resolve(file).getParent());
+            Files.copy(PrivateMaven.ROOT.resolve(file), folder.resolve(file));
+        }
+        PrivateMaven.exec(folder, "sh", "set-version", "98.7.6-rc.1");
+        for (String file : FILES) {
+            String text = Files.readString(folder.resolve(file));
+            assertThat(text)
+                    .as(file)
+                    .contains("98.7.6-rc.1")
+                    .doesNotContainPattern("jspecify(:|</artifactId>\\s*<version>)98");
+            assertThat(PrivateMaven.ROOT.resolve(file)).hasContent(text.replace("98.7.6-rc.1", PrivateMaven.VERSION));
+        }
+    }
+}
