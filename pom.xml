@@ -6,7 +6,7 @@
 
   <groupId>dev.mortise</groupId>
   <artifactId>mortise</artifactId>
-  <version>0.1.0-SNAPSHOT</version>
+  <version>1.0.0-SNAPSHOT</version>
   <packaging>pom</packaging>
 
   <name>Mortise</name>

@@ -19,7 +19,7 @@
   </licenses>
 
   <properties>
-    <mortise.version>0.1.0-SNAPSHOT</mortise.version>
+    <mortise.version>1.0.0-SNAPSHOT</mortise.version>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
