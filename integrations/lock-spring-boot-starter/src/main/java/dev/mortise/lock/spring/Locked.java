@@ -62,10 +62,10 @@ public @interface Locked {
     String atMostEvery() default "";
 
     /**
-     * As {@link #atMostEvery}, but only a call that returned, and whose transaction committed, counts. The interval begins
-     * at the start of that call. Any exception rolls
-     * that transaction back, unless {@code noRollbackFor} names it. If the call fails or its process dies, an instance that is
-     * still waiting, for its {@link #patience}, runs it. The caller must not have a transaction open that the method joins.
+     * As {@link #atMostEvery}, but only a call that returned, and whose transaction committed, counts. The interval
+     * begins at the start of that call. Any exception rolls that transaction back, unless {@code noRollbackFor} names
+     * it. If the call fails or its process dies, an instance that is still waiting, for its {@link #patience}, runs it.
+     * The caller must not have a transaction open that the method joins.
      */
     String untilDoneEvery() default "";
 

@@ -46,8 +46,8 @@ import org.jspecify.annotations.Nullable;
  * <p>The input starts with the store's URI and options, which other users of the machine must not see. Each is one line
  * in Base64, because it may contain any character; an empty line ends them. The process responds {@code ready} with its
  * clock reading, or exits after {@code unavailable} with the store and the error, both in Base64, and whether the error
- * is transient. Each further line has
- * a number, a command and its arguments. The process responds {@code ok} with the number when the command has finished.
+ * is transient. Each further line has a number, a command and its arguments. The process responds {@code ok} with the
+ * number when the command has finished.
  *
  * <p>Like an application, the client reads the resource after a grant and writes an update before a release. A holder
  * that has lost its lease still writes, because it may not know of the loss.
