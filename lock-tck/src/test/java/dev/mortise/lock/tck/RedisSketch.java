@@ -35,6 +35,7 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
 import org.jspecify.annotations.Nullable;
 
 /** A small backend on a real Redis server, for the bugs that need a server, a network or another process. */
@@ -134,6 +135,10 @@ final class RedisSketch implements LockBackend {
     }
 
     private long take(Claim claim) {
+        if (bug == RedisBug.DELETES_RECENTLY_EXPIRED) {
+            // With this latency, the record of a very brief lease is gone before the next acquire.
+            LockSupport.parkNanos(8_000_000);
+        }
         if (bug == RedisBug.CHILD_BLOCKS_PARENT && run("look", claim.name() + "/0", claim) > 0) {
             return 0;
         }
