@@ -29,6 +29,10 @@ public final class MariaDbServer extends ManagedServer {
             "--innodb-use-native-aio=0",
             "--innodb-flush-log-at-trx-commit=1");
 
+    /** InnoDB's watchdog takes a step of the clock during a latch wait for a hang, and aborts the server. */
+    private static final List<String> MARIADB_SETTINGS =
+            List.of("--innodb-log-file-size=8M", "--innodb-fatal-semaphore-wait-threshold=86400");
+
     private static MariaDbServer shared;
     private static MariaDbServer sharedMySql;
 
@@ -160,7 +164,7 @@ public final class MariaDbServer extends ManagedServer {
         if (root) {
             command.add(mysql ? "--user=root" : "--user=mysql");
         }
-        command.addAll(mysql ? MySql.SETTINGS : List.of("--innodb-log-file-size=8M"));
+        command.addAll(mysql ? MySql.SETTINGS : MARIADB_SETTINGS);
         command.addAll(SETTINGS);
         command.addAll(settings);
         ProcessBuilder builder = new ProcessBuilder(command);
