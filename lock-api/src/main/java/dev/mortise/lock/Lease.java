@@ -50,7 +50,7 @@ public final class Lease implements AutoCloseable {
      * for the life of the lease, and larger than the token of every lease of this name that was acquired before this
      * acquire began.
      *
-     * <p>It is the store's token for the claim or, on a store with {@linkplain DistributedLock turns}, four times that
+     * <p>It is the store's token for the claim or, on a store with {@linkplain #release() turns}, four times that
      * token plus the turn's index. The {@linkplain LockClient.Builder#tokenEpoch token epoch} fills the top bits.
      */
     public long token() {
@@ -99,10 +99,11 @@ public final class Lease implements AutoCloseable {
     }
 
     /**
-     * Ends the lease, and releases it in the store or passes it to this client's next waiter. Idempotent.
+     * Ends the lease, and releases it in the store or passes it to this client's next waiter. Idempotent. Within 100 ms
+     * of the store's grant, up to three such waiters can each get a <em>turn</em>, with a larger token.
      *
-     * @return true if this call ended a live lease; false if it was already released or lost. A {@linkplain
-     *     DistributedLock turn} sends no request, and so cannot detect that the store ended the lease early
+     * @return true if this call ended a live lease; false if it was already released or lost. A turn sends no request,
+     *     and so cannot detect that the store ended the lease early
      * @throws LockStoreException if the store did not acknowledge the release. The lease has ended anyway, and the
      *     client retries until the store acknowledges or the claim must have expired
      */

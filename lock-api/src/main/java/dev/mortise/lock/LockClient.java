@@ -66,7 +66,7 @@ import org.jspecify.annotations.Nullable;
  *     then.
  * <li>Leases are not bound to threads. {@link DistributedLock#asLock()} gives a reentrant view that is.
  * <li>Waiters of different clients are served in order only on a {@linkplain Guarantees#fair() fair} store. Up to four
- *     waiters of one client may be served in a row, as {@linkplain DistributedLock turns}. Two clients in one process
+ *     waiters of one client may be served in a row, as {@linkplain Lease#release() turns}. Two clients in one process
  *     do not share a queue.
  * </ul>
  */

@@ -133,7 +133,7 @@ public final class Guarantees {
      * the claim itself, as an etcd transaction does by comparing the holder's key. With a shared claim, a late write
      * from one lease would pass during the next.
      *
-     * <p>Otherwise a claim may serve up to four leases of one client, as {@linkplain dev.mortise.lock.DistributedLock
+     * <p>Otherwise a claim may serve up to four leases of one client, as {@linkplain dev.mortise.lock.Lease#release()
      * turns}. A lease's token is then four times the claim's token plus the turn's index. This flag must therefore
      * never change for a store in use, or tokens could decrease.
      *

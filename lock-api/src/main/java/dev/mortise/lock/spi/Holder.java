@@ -92,7 +92,7 @@ public final class Holder {
 
     /**
      * The fencing token. A backend reports the claim's token. {@link dev.mortise.lock.LockClient#holder} reports the
-     * lease's token; for another client's claim it is that of the first {@linkplain dev.mortise.lock.DistributedLock
+     * lease's token; for another client's claim it is that of the first {@linkplain dev.mortise.lock.Lease#release()
      * turn}, because the store does not see later turns.
      */
     public long token() {
