@@ -123,10 +123,16 @@ public final class ScenarioArbitraries {
             case FATE, LEASES -> below(10);
             case ADVANCE -> below(MarkModel.Move.values().length);
             case LIST -> below(2);
-            case NAMES -> below(Names.similar("", false).size());
+            case NAMES -> groupsOfNames();
             case OWNERS -> below(Names.OWNERS.size());
             default -> Arbitraries.just(0);
         };
+    }
+
+    /** A group without the prefix is left to its tour, because simultaneous scenarios would share its locks. */
+    private static Arbitrary<Integer> groupsOfNames() {
+        List<List<String>> groups = Names.similar("-", true);
+        return below(groups.size()).map(i -> groups.get(i).get(0).startsWith("-") ? i : 0);
     }
 
     private static Arbitrary<Integer> below(int bound) {

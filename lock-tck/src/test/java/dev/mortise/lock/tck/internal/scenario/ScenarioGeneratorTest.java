@@ -45,6 +45,17 @@ class ScenarioGeneratorTest {
         assertThat(texts(oneByOne)).isEqualTo(texts(calls.generate(17, 40))).doesNotHaveDuplicates();
     }
 
+    /** The scenarios run at the same time, so a common name would make a correct backend fail. */
+    @Test
+    void everyGeneratedNameHasTheScenariosPrefix() {
+        List<List<String>> groups = Names.similar("own-", true);
+        assertThat(calls.generate(150_000, 1000))
+                .flatExtracting(scenario -> stepsOf(scenario, Kind.NAMES))
+                .flatExtracting(step -> groups.get(step.amount()))
+                .isNotEmpty()
+                .allMatch(name -> name.startsWith("own-"));
+    }
+
     @Test
     void defaultRunCoversEveryLengthAndBackendCall() {
         List<Scenario> all = calls.generate(1, Settings.SCENARIOS);
