@@ -41,7 +41,7 @@ class OtherUsersTest extends CommandTest {
                 "--securebits=+no_setuid_fixup",
                 "sh",
                 "-c",
-                "umask 022; exec \"$@\" " + arguments,
+                "umask 022; exec \"$@\" " + arguments.replaceFirst(" |$", " -o lease=1m -o call-timeout=15s "),
                 "x"));
         words.addAll(Mortise.words());
         words.add(words.size() - 1, "-Dorg.sqlite.tmpdir=" + folder);
