@@ -4,6 +4,7 @@ import com.hazelcast.client.HazelcastClientOfflineException;
 import com.hazelcast.core.HazelcastInstance;
 import com.hazelcast.instance.BuildInfoProvider;
 import com.hazelcast.map.IMap;
+import com.hazelcast.spi.exception.TargetDisconnectedException;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreUri;
@@ -32,6 +33,7 @@ import java.util.Set;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
@@ -193,9 +195,23 @@ class HazelcastStore implements Store {
                 Map.of());
     }
 
-    /** A client that is not under test. */
-    final HazelcastInstance admin() {
-        return admin;
+    /**
+     * Runs a repeatable action on the map, with a client that is not under test. The members advertise their proxies to
+     * every client, so the injected faults break this one's connections too.
+     */
+    final void administer(Consumer<IMap<String, Row>> action) {
+        long end = System.nanoTime() + RECOVERY.toNanos();
+        while (true) {
+            try {
+                action.accept(admin.getMap(map));
+                return;
+            } catch (HazelcastClientOfflineException | TargetDisconnectedException e) {
+                if (System.nanoTime() - end > 0 || Thread.currentThread().isInterrupted()) {
+                    throw e;
+                }
+                LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(20));
+            }
+        }
     }
 
     @Override
@@ -210,11 +226,13 @@ class HazelcastStore implements Store {
 
     @Override
     public void evict(String name) {
-        IMap<String, Row> rows = admin.getMap(HazelcastLocks.MAP);
-        Row row = rows.executeOnKey(name, new Step.Read());
-        if (row != null) {
-            rows.executeOnKey(name, new Step.Release(row.owner()));
-        }
+        administer(rows -> {
+            Row row = rows.executeOnKey(name, new Step.Read());
+            if (row != null) {
+                // Retried on its own, because a second read could find the next holder.
+                administer(same -> same.executeOnKey(name, new Step.Release(row.owner())));
+            }
+        });
     }
 
     @Override
@@ -263,9 +281,8 @@ class HazelcastStore implements Store {
         /** Locking the key makes a step wait on its member. */
         @Override
         public Optional<AutoCloseable> holdUp(String name) {
-            IMap<String, Object> rows = admin.getMap(map);
-            rows.lock(name);
-            return Optional.of(() -> rows.forceUnlock(name));
+            administer(rows -> rows.lock(name));
+            return Optional.of(() -> administer(rows -> rows.forceUnlock(name)));
         }
 
         @Override

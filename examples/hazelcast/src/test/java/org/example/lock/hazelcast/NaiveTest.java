@@ -47,7 +47,7 @@ class NaiveTest {
 
         @Override
         public void evict(String name) {
-            admin().getMap(NaiveBackend.MAP).forceUnlock(name);
+            administer(locks -> locks.forceUnlock(name));
         }
 
         @Override
