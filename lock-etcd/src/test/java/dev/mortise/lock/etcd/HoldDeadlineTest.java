@@ -1,13 +1,16 @@
 package dev.mortise.lock.etcd;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.DistributedLock;
 import dev.mortise.lock.Lease;
+import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.Leases;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Reservation;
 import dev.mortise.lock.etcd.Clients.Via;
 import dev.mortise.lock.tck.TcpProxy;
 import java.io.IOException;
@@ -138,5 +141,30 @@ class HoldDeadlineTest {
             assertThat(lock.adopt(ticket)).isEmpty();
             adopted.get(0).close();
         }
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void aSeatIsFreeAgainAfterACrashInTheRenewedBodyOfItsReservation(Via via) throws Exception {
+        LockClient dying = clients.client(via, 4, network.port());
+        LockClient other = clients.client(via, 4, server.port());
+        Reservation reservation =
+                dying.lock("seat").tryReserve(Duration.ofSeconds(4)).orElseThrow();
+
+        assertThatThrownBy(() -> reservation.complete(leases -> {
+                    Lease lease = leases.iterator().next();
+                    long firstDeadline = System.nanoTime() + lease.remaining().toNanos();
+                    await("a renewal")
+                            .until(() ->
+                                    since(firstDeadline).plus(lease.remaining()).toMillis() > 500);
+                    disconnect();
+
+                    assertThat(other.lock("seat")
+                                    .tryRun(
+                                            PATIENCE,
+                                            next -> assertThat(lease.isHeld()).isFalse()))
+                            .isTrue();
+                }))
+                .isInstanceOf(LeaseLostException.class);
     }
 }

@@ -203,4 +203,16 @@ class QuarantineTest extends InterceptedFixture {
         clock.addAndGet(TimeUnit.SECONDS.toNanos(30));
         await().until(() -> server.count(MARKERS) == 0);
     }
+
+    /** The first renewal of a reservation's body writes its marker a second time. */
+    @Test
+    void oneStatusFreesANameWhoseOrphanWasRewritten() throws Exception {
+        leaveOrphan(4);
+        leaveOrphan(4);
+        try (LockClient operator = LockClient.connect("etcd://127.0.0.1:" + server.port())) {
+            assertThat(operator.status("a").map(Holder::state)).contains(Holder.State.QUARANTINED);
+        }
+        await().atMost(Duration.ofSeconds(30)).until(() -> server.count(MARKERS) == 0);
+        assertThat(tryAcquire()).isPresent();
+    }
 }

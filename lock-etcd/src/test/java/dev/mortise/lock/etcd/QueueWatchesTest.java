@@ -50,7 +50,7 @@ class QueueWatchesTest {
     private static QueueView view(long revision, String... before) {
         return new QueueView(
                 Stream.of(before)
-                        .map(owner -> new Entry(KEYS.of(owner), "1:30", 1, 2))
+                        .map(owner -> new Entry(KEYS.of(owner), "1:30", 1, 1, 2))
                         .toList(),
                 revision);
     }
