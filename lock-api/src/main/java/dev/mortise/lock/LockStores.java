@@ -8,10 +8,11 @@ import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.Providers;
 import dev.mortise.lock.spi.StoreUri;
 import java.util.ArrayList;
-import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
@@ -34,7 +35,6 @@ public final class LockStores implements AutoCloseable {
 
     private final List<Store> stores = new ArrayList<>();
     private final Providers providers;
-    private final Map<Stakes, Store> firstChoices = new EnumMap<>(Stakes.class);
     private boolean warnedOfTwoChoices;
     private boolean closed;
 
@@ -48,6 +48,9 @@ public final class LockStores implements AutoCloseable {
         final @Nullable StoreAddress address;
         final Guarantees declared;
         boolean chosen;
+
+        /** The latest connect. Its result is the failure that the callers who waited for it share. */
+        CompletableFuture<Optional<RuntimeException>> attempt = CompletableFuture.completedFuture(Optional.empty());
 
         @Nullable
         LockClient client;
@@ -65,7 +68,8 @@ public final class LockStores implements AutoCloseable {
     }
 
     /**
-     * Returns a choice among these stores. Each is connected when it is first chosen.
+     * Returns a choice among these stores. Each is connected when it is first chosen. Its concurrent callers share
+     * that attempt, which delays no caller of another store.
      *
      * @throws IllegalArgumentException if no URI is given, or one is invalid or has no backend
      */
@@ -100,10 +104,10 @@ public final class LockStores implements AutoCloseable {
 
     /**
      * As {@link #at}, among the stores that can {@linkplain Lease#detach() hand a lease over}. The two methods may
-     * choose different stores, so all code that locks a given name must use the same one. Logs a warning, once, when
-     * they have returned different stores for the same stakes.
+     * choose different stores, so all code that locks a given name must use the same one. Logs a warning, once, if
+     * {@code at} would choose another store for these stakes.
      */
-    public synchronized LockClient withHandover(Stakes stakes) {
+    public LockClient withHandover(Stakes stakes) {
         return choose(stakes, true);
     }
 
@@ -115,7 +119,7 @@ public final class LockStores implements AutoCloseable {
      * @throws StakesNotMetException if no store is strong enough; the message says which installed backends would be
      * @throws LockStoreException if the chosen store cannot be used; there is no fallback to another
      */
-    public synchronized LockClient at(Stakes stakes) {
+    public LockClient at(Stakes stakes) {
         return choose(stakes, false);
     }
 
@@ -127,10 +131,7 @@ public final class LockStores implements AutoCloseable {
         return has.consistency() + (handover && !has.outlivesClient() ? " without hand-over" : "");
     }
 
-    private LockClient choose(Stakes stakes, boolean handover) {
-        if (closed) {
-            throw new IllegalStateException("these stores are closed");
-        }
+    private Store weakest(Stakes stakes, boolean handover) {
         Store weakest = null;
         for (Store store : stores) {
             Consistency has = store.declared.consistency();
@@ -142,15 +143,66 @@ public final class LockStores implements AutoCloseable {
         if (weakest == null) {
             throw new StakesNotMetException(lacking(stakes, handover));
         }
-        LockClient client = weakest.client;
-        if (client == null) {
-            client = LockClient.builderFor(Objects.requireNonNull(weakest.address))
-                    .build();
-        }
-        if (!suffices(client.guarantees(), stakes, handover)) {
-            if (weakest.client == null) {
-                client.close();
+        return weakest;
+    }
+
+    private LockClient choose(Stakes stakes, boolean handover) {
+        while (true) {
+            Store store;
+            boolean connects;
+            CompletableFuture<Optional<RuntimeException>> attempt;
+            synchronized (this) {
+                requireOpen();
+                store = weakest(stakes, handover);
+                if (store.client != null) {
+                    return accept(store, store.client, stakes, handover);
+                }
+                connects = store.attempt.isDone();
+                if (connects) {
+                    store.attempt = new CompletableFuture<>();
+                }
+                attempt = store.attempt;
             }
+            if (connects) {
+                return connect(store, stakes, handover, attempt);
+            }
+            Optional<RuntimeException> failure = attempt.join();
+            if (failure.isPresent()) {
+                throw failure.get();
+            }
+        }
+    }
+
+    private LockClient connect(
+            Store store, Stakes stakes, boolean handover, CompletableFuture<Optional<RuntimeException>> attempt) {
+        LockClient client = null;
+        try {
+            client =
+                    LockClient.builderFor(Objects.requireNonNull(store.address)).build();
+            return accept(store, client, stakes, handover);
+        } catch (RuntimeException e) {
+            // This caller's stakes and its interrupt do not concern the others, who then try themselves.
+            if (client != null) {
+                client.close();
+            } else if (!Thread.currentThread().isInterrupted()) {
+                attempt.complete(Optional.of(e));
+            }
+            throw e;
+        } finally {
+            attempt.complete(Optional.empty());
+        }
+    }
+
+    private void requireOpen() {
+        if (closed) {
+            throw new IllegalStateException("these stores are closed");
+        }
+    }
+
+    /** Keeps the client if its actual guarantees suffice, and logs the warnings about this choice. */
+    private synchronized LockClient accept(Store weakest, LockClient client, Stakes stakes, boolean handover) {
+        requireOpen();
+        if (!suffices(client.guarantees(), stakes, handover)) {
             throw new StakesNotMetException("stakes " + stakes + " need " + stakes.least() + ", but " + weakest.shown
                     + ", declared as " + weakest.declared.consistency() + ", actually provides "
                     + describe(client.guarantees(), handover));
@@ -169,11 +221,11 @@ public final class LockStores implements AutoCloseable {
                                 + " a shared store is listed too; if several machines take these locks, remove the local store");
             }
         }
-        Store first = firstChoices.putIfAbsent(stakes, weakest);
-        if (first != null && !first.equals(weakest) && !warnedOfTwoChoices) {
+        Store plain = weakest(stakes, /* handover= */ false);
+        if (!plain.equals(weakest) && !warnedOfTwoChoices) {
             warnedOfTwoChoices = true;
-            warn("at(" + stakes + ") selects " + (handover ? first : weakest).shown + ", but withHandover(" + stakes
-                    + ") selects " + (handover ? weakest : first).shown
+            warn("at(" + stakes + ") selects " + plain.shown + ", but withHandover(" + stakes
+                    + ") selects " + weakest.shown
                     + "; their locks do not exclude each other, so use the same method wherever a name is locked");
         }
         return client;
@@ -205,7 +257,10 @@ public final class LockStores implements AutoCloseable {
         return why.toString();
     }
 
-    /** Closes every client, and then throws the first failure, if there was one. */
+    /**
+     * Closes every client, and then throws the first failure, if there was one. It does not wait for a store that is
+     * still connecting. That client is closed as soon as it has connected, and its callers throw.
+     */
     @Override
     public synchronized void close() {
         closed = true;

@@ -298,7 +298,7 @@ class LockStoresTest {
                             .isSameAs(handover ? with : without);
             choose.accept(handoverFirst);
             choose.accept(handoverFirst);
-            assertThat(log.containing("withHandover")).isEmpty();
+            assertThat(log.containing("withHandover")).hasSize(handoverFirst ? 1 : 0);
             choose.accept(!handoverFirst);
             assertThat(log.containing("withHandover")).hasSize(1);
             IntStream.range(0, 100).parallel().forEach(i -> choose.accept(i % 2 == 0));
