@@ -104,7 +104,7 @@ final class UriClient implements Requests.Client {
             client = connect(current);
             database = Requests.forLocks(client.getDatabase(refused.getName()));
             password = current;
-            old.close();
+            close(old);
         }
         return !refused.equals(database);
     }
@@ -112,6 +112,18 @@ final class UriClient implements Requests.Client {
     @Override
     public synchronized void close() {
         closed = true;
-        client.close();
+        close(client);
+    }
+
+    /** On an interrupted thread, the driver throws before it has closed its connections and threads. */
+    private static void close(MongoClient client) {
+        boolean interrupted = Thread.interrupted();
+        try {
+            client.close();
+        } finally {
+            if (interrupted) {
+                Thread.currentThread().interrupt();
+            }
+        }
     }
 }

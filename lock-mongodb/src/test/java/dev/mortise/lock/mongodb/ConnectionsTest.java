@@ -160,4 +160,26 @@ class ConnectionsTest {
             }
         }
     }
+
+    @Test
+    void closeOnAnInterruptedThreadEndsTheConnectionsAndThreads() throws Exception {
+        LockBackend backend = open("?appName=interrupted", CALL_TIMEOUT);
+        burst(backend, 4);
+        Callable<Boolean> hasMonitor = () -> Thread.getAllStackTraces().keySet().stream()
+                .anyMatch(thread -> thread.getName().endsWith(":" + network.port()));
+        Callable<Boolean> hasConnection =
+                () -> !SERVER.command(Document.parse("{currentOp: 1, $all: true, appName: 'interrupted'}"))
+                        .getList("inprog", Document.class)
+                        .isEmpty();
+        assertThat(hasMonitor.call() && hasConnection.call()).isTrue();
+
+        Future<Boolean> keepsFlag = threads.submit(() -> {
+            Thread.currentThread().interrupt();
+            backend.close();
+            return Thread.interrupted();
+        });
+
+        assertThat(keepsFlag.get()).isTrue();
+        await().atMost(LONG).until(() -> !hasMonitor.call() && !hasConnection.call());
+    }
 }

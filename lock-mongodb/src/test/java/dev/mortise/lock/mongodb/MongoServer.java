@@ -64,6 +64,10 @@ public final class MongoServer implements AutoCloseable {
         return port;
     }
 
+    public void signal(String name) {
+        process.signal(name);
+    }
+
     public long pid() {
         return process.pid();
     }
