@@ -453,8 +453,8 @@ final class ServerConnection implements Transport {
                 text = text.substring(0, at);
             }
         }
-        int script = text.indexOf(" script: ");
-        text = script > 0 ? text.substring(0, script) : text;
+        // Only the script's digest starts the location. In "ACL failure in script: ", the cause follows.
+        text = text.replaceFirst("(?s) script: \\p{XDigit}{40}.*", "");
         return text.length() > 300 ? text.substring(0, 300) + "..." : text;
     }
 }

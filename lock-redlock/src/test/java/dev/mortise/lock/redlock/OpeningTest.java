@@ -227,8 +227,10 @@ class OpeningTest {
             three.servers.get(0).ask("ACL", "SETUSER", "app", "-info");
             three.servers.get(1).ask("ACL", "SETUSER", "app", "-info");
             assertThatThrownBy(() -> a.acquire(Holds.claim("z", LEASE), Duration.ZERO))
-                    .isInstanceOf(LockStoreException.class)
-                    .hasMessageContaining("can't run this command");
+                    .isInstanceOfSatisfying(
+                            LockStoreException.class,
+                            e -> assertThat(e.isTransient()).isFalse())
+                    .hasMessageFindingMatch("can't run this command|no permissions to run the 'info' command");
         }
     }
 

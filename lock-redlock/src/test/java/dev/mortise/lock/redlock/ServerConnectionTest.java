@@ -3,6 +3,7 @@ package dev.mortise.lock.redlock;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.redlock.internal.protocol.Failures;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
@@ -14,6 +15,9 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.redisson.client.RedisException;
 
 class ServerConnectionTest {
     private static CompletableFuture<List<Object>> call(ServerConnection connection) {
@@ -51,5 +55,19 @@ class ServerConnectionTest {
                     });
             connection.close();
         }
+    }
+
+    /** The first wording is that of Redis 7.0, and the others are those of later servers. */
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "ERR The user executing the script can't run this command or subcommand",
+                "ERR ACL failure in script: User app has no permissions to run the 'info' command",
+                "ERR ACL failure in script: No permissions to access a key"
+            })
+    void aMissingRightInAScriptIsPermanentAndKeepsItsCause(String error) {
+        String reason = ServerConnection.reason(new RedisException(
+                error + " script: " + "0a".repeat(20) + ", on @user_script:1.. channel: [id: 0x1] command: (EVALSHA)"));
+        assertThat(reason).isEqualTo(error).matches(Failures::isPermanent);
     }
 }
