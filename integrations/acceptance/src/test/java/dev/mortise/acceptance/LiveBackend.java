@@ -2,6 +2,7 @@ package dev.mortise.acceptance;
 
 import dev.mortise.lock.etcd.EtcdServer;
 import dev.mortise.lock.jdbc.PostgresServer;
+import dev.mortise.lock.mongodb.MongoServer;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.redlock.RedlockLocks;
 import dev.mortise.lock.zookeeper.ZooKeeperServer;
@@ -43,6 +44,10 @@ record LiveBackend(String uri, List<Consumer<String>> signals, List<AutoCloseabl
             case "jdbc" -> {
                 PostgresServer postgres = new PostgresServer();
                 yield new LiveBackend(postgres.url() + "?user=test", List.of(postgres::signal), List.of(postgres));
+            }
+            case "mongodb" -> {
+                MongoServer mongo = new MongoServer();
+                yield new LiveBackend(mongo.uri(), List.of(mongo::signal), List.of(mongo));
             }
             default -> throw new IllegalArgumentException(kind);
         };

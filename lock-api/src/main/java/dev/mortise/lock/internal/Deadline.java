@@ -50,7 +50,11 @@ public final class Deadline implements AutoCloseable {
      * because a virtual thread with the flag set closes any socket that it reads from.
      */
     public static Deadline uninterruptible(Duration length) {
-        return new Deadline(System.nanoTime() + Nanos.of(length), new AtomicBoolean(Thread.interrupted()));
+        boolean interrupted = Thread.interrupted();
+        if (interrupted) {
+            Interrupts.defer();
+        }
+        return new Deadline(System.nanoTime() + Nanos.of(length), new AtomicBoolean(interrupted));
     }
 
     /** The earlier of this deadline and {@code length} from now. Do not close the result. */
@@ -172,11 +176,12 @@ public final class Deadline implements AutoCloseable {
                     return wait.await(left(), TimeUnit.NANOSECONDS);
                 } catch (InterruptedException e) {
                     interrupted = true;
+                    Interrupts.defer();
                 }
             }
         } finally {
             if (interrupted) {
-                Thread.currentThread().interrupt();
+                Interrupts.restore();
             }
         }
     }
@@ -194,13 +199,14 @@ public final class Deadline implements AutoCloseable {
             throw e;
         }
         deferredInterrupt.set(true);
+        Interrupts.defer();
     }
 
     /** Restores a deferred interrupt. */
     @Override
     public void close() {
         if (deferredInterrupt != null && deferredInterrupt.get()) {
-            Thread.currentThread().interrupt();
+            Interrupts.restore();
         }
     }
 }

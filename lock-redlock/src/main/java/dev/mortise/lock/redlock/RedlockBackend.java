@@ -223,7 +223,9 @@ final class RedlockBackend implements LockBackend {
                         : CompletableFuture.completedFuture(outcome));
         try {
             undone.get(nanos(context.callTimeout()) / 2, TimeUnit.NANOSECONDS);
-        } catch (InterruptedException | ExecutionException | TimeoutException e) {
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt(); // The caller throws only for the first interrupt.
+        } catch (ExecutionException | TimeoutException e) {
             // The engine also releases the claim.
             System.getLogger(RedlockBackend.class.getName()).log(System.Logger.Level.DEBUG, "undo " + claim, e);
         }

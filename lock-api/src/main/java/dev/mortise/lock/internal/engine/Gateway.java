@@ -1,5 +1,6 @@
 package dev.mortise.lock.internal.engine;
 
+import dev.mortise.lock.internal.Interrupts;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -161,17 +162,21 @@ public interface Gateway {
 
             @Override
             public void run() {
-                Gateway.Blocking.<Attempt>run(
-                        () -> {
-                            enter();
-                            try {
-                                return call.run();
-                            } finally {
-                                leave();
-                            }
-                        },
-                        done);
+                Gateway.Blocking.run(this::callBackend, done);
                 returned.complete(null);
+            }
+
+            private @Nullable Attempt callBackend() throws Exception {
+                enter();
+                boolean consumedInterrupt = false;
+                try {
+                    return call.run();
+                } catch (InterruptedException e) {
+                    consumedInterrupt = true;
+                    throw e;
+                } finally {
+                    leave(consumedInterrupt);
+                }
             }
 
             private synchronized void enter() throws InterruptedException {
@@ -182,10 +187,13 @@ public interface Gateway {
                 started = true;
             }
 
-            private synchronized void leave() {
+            /** Keeps a user's interrupt as the flag, because a wait that has already ended drops the exception. */
+            private synchronized void leave(boolean consumedInterrupt) {
                 thread = null;
-                if (signalled) {
-                    Thread.interrupted();
+                // If this class's signal is still set, the backend has consumed another interrupt.
+                boolean fromUser = !signalled || Thread.interrupted();
+                if (usersThread && consumedInterrupt && fromUser) {
+                    Thread.currentThread().interrupt();
                 }
             }
 
@@ -199,7 +207,7 @@ public interface Gateway {
             @Override
             public synchronized CompletableFuture<Void> abort() {
                 interrupted = true;
-                if (thread != null && !thread.isInterrupted()) {
+                if (thread != null && !Interrupts.isPending(thread)) {
                     signalled = true;
                     thread.interrupt();
                 }

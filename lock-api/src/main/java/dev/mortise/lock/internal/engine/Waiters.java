@@ -74,7 +74,12 @@ final class Waiters {
             releaseUnwanted(waiter);
             throw e;
         }
-        return EngineContext.result(waiter.done());
+        try {
+            return EngineContext.result(waiter.done());
+        } catch (InterruptedException e) {
+            Thread.interrupted(); // The gateway has also set the flag.
+            throw e;
+        }
     }
 
     /** Acquires without blocking the caller. A lease that arrives after the future is complete is released. */

@@ -1,7 +1,10 @@
 package dev.mortise.lock.jdbc.internal.connection;
 
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Nanos;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
@@ -24,8 +27,13 @@ final class OwnThreads {
 
     /** Waits through interrupts, so the work must limit its own time. */
     static <T> T call(Supplier<T> work) {
+        CountDownLatch done = new CountDownLatch(1);
+        CompletableFuture<T> result = CompletableFuture.supplyAsync(work, POOL);
+        CompletableFuture<T> unused = result.whenComplete((value, failure) -> done.countDown());
+        // Unlike join, this lets a closing client see an interrupt that waits.
+        Deadline.after(Nanos.FOREVER).awaitUninterruptibly(done::await);
         try {
-            return CompletableFuture.supplyAsync(work, POOL).join();
+            return result.join();
         } catch (CompletionException e) {
             if (e.getCause() instanceof Error error) {
                 throw error;
