@@ -9,6 +9,8 @@ import dev.mortise.lock.json.Parcel;
 import dev.mortise.lock.spring.jpa.Article;
 import dev.mortise.lock.spring.jpa.Article.Reply;
 import dev.mortise.lock.spring.jpa.Basket.Wallet;
+import dev.mortise.lock.spring.jpa.Course;
+import dev.mortise.lock.spring.jpa.Student;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import org.junit.jupiter.api.AutoClose;
@@ -166,5 +168,40 @@ class ColumnTypesTest extends JpaApplications {
             assertThat(log.containing("cannot be compared")).hasSize(4);
         });
         assertThat(number("SELECT views FROM article")).isEqualTo(11);
+    }
+
+    @Test
+    void theLastSeatIsSoldOnceBesideAnUnloadedLob() {
+        startOnPostgres();
+        inTransaction(() -> {
+            entities.persist(new Student());
+            entities.persist(new Course());
+        });
+        Runnable sellLastSeat = () -> {
+            Course course = entities.find(Course.class, 0L);
+            if (course.seats.isEmpty()) {
+                course.seats.add(new Course.Seat());
+            }
+        };
+        inRequest(() -> {
+            entities.find(Student.class, 0L);
+            assertThat(entities.find(Course.class, 0L).seats).isEmpty();
+            asRival(sellLastSeat);
+            locked(false, () -> inTransaction(sellLastSeat));
+        });
+        assertThat(number("SELECT count(*) FROM seat")).isOne();
+    }
+
+    @Test
+    void aContendedVersionIsUpdatedBesideAnUnloadedLob() {
+        startOnPostgres();
+        inTransaction(() -> entities.persist(new Student()));
+        Runnable addCredit = () -> entities.find(Student.class, 0L).credits++;
+        inRequest(() -> {
+            entities.find(Student.class, 0L);
+            asRival(addCredit);
+            locked(false, () -> inTransaction(addCredit));
+        });
+        assertThat(number("SELECT credits FROM student")).isEqualTo(2);
     }
 }

@@ -85,8 +85,7 @@ final class StaleEntities {
                         + " request, or read the entity inside the method");
             }
         }
-        boolean reachesLob = all.stream().anyMatch(entity -> entity.hasUnreadableLob)
-                && changed.stream().anyMatch(entity -> entity.hasUnreadableLob || entity.persister.hasCascades());
+        boolean reachesLob = changed.stream().anyMatch(entity -> entity.hasUnreadableLob && entity.prefersReload());
         boolean mayReload = !joins && !unsaved && !reachesLob && all.stream().allMatch(CachedEntity::survivesReload);
         List<CachedEntity> reloads = new ArrayList<>();
         for (CachedEntity entity : changed) {
