@@ -1,5 +1,6 @@
 package org.example.jpa;
 
+import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.spring.CurrentLease;
 import dev.mortise.lock.spring.Locked;
@@ -59,6 +60,17 @@ public class JpaApplication {
         work.alwaysFail();
     }
 
+    @GetMapping("/slow")
+    public String slow() {
+        AtomicInteger runs = new AtomicInteger();
+        try {
+            work.overrun(runs);
+            return "returned";
+        } catch (LeaseLostException e) {
+            return "lost after run " + runs;
+        }
+    }
+
     @GetMapping("/other/{name}")
     public long holdInOtherStore(@PathVariable String name) throws InterruptedException {
         return other.lock(name).acquire().token();
@@ -104,6 +116,13 @@ public class JpaApplication {
         @Cacheable("tokens")
         public long cached(String key) {
             return CurrentLease.get().token();
+        }
+
+        @Locked(name = "slow", atMostEvery = "55m", holdAtMost = "2s")
+        @RETRYABLE
+        public void overrun(AtomicInteger runs) {
+            runs.incrementAndGet();
+            CurrentLease.get().lost().toCompletableFuture().join();
         }
 
         @Locked(name = "retried", atMostEvery = "1h")

@@ -147,6 +147,11 @@ class JpaBootLinesTest {
     }
 
     @Test
+    void aRetriedJobThatOutlastsItsLeaseRunsOnce() {
+        assertThat(get("/slow")).isEqualTo("lost after run 1");
+    }
+
+    @Test
     void aQualifierSelectsTheNamedStore() {
         assertThat(get("/other/named")).containsOnlyDigits();
 

@@ -19,8 +19,8 @@ import org.springframework.aot.hint.annotation.Reflective;
  *
  * <p>The lock is taken before the method's own transaction begins, and on the executor's thread for {@code @Async}. If the
  * method joins an open transaction, the lock is kept until that has completed. A lost lease prevents the commit of that
- * transaction, and of each one that begins under the lock. It is a {@link dev.mortise.lock.LeaseLostException}, unless
- * the method is {@link #fenced} and has committed.
+ * transaction, and of each one that its thread begins under the lock. It is a {@link
+ * dev.mortise.lock.LeaseLostException}, unless the method is {@link #fenced} and has committed.
  *
  * <p>The lock is reentrant, except for a method that returns a {@code Future} or {@code CompletionStage}, which keeps it
  * until that completes. As with all of Spring's proxies, a call from within the same bean is not intercepted. Other methods
@@ -77,10 +77,15 @@ public @interface Locked {
     String onceFor() default "";
 
     /**
-     * Ends the lease this long after it was acquired, such as {@code 30m}, so that a hung call does not block the other
-     * instances. The default is no limit. The method keeps running, so only a fence stops its writes; its transaction rolls
-     * back. A nested call that re-enters a lock keeps the outer call's limit. It cannot be combined with {@link #onceFor},
-     * {@link #mode} or {@link #permits}.
+     * Ends the lease this long after it was acquired, such as {@code 30m}, so that another instance can take the lock of a
+     * hung call. The default is no limit. The method keeps running, so only a fence stops its writes.
+     *
+     * <p>A transaction on the method's thread rolls back when the method returns. Until then it keeps its row locks,
+     * including that of {@link #fenced}, and these still block the next holder. A transaction on another thread, such as
+     * that of a returned future, does not roll back, and must check the token itself.
+     *
+     * <p>A nested call that re-enters a lock keeps the outer call's limit. The limit cannot be combined with {@link
+     * #onceFor}, {@link #mode} or {@link #permits}.
      */
     String holdAtMost() default "";
 

@@ -7,8 +7,20 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.jdbc.JdbcFence;
+import dev.mortise.lock.jdbc.PostgresServer;
+import java.sql.Connection;
+import java.sql.DriverManager;
 import java.time.Duration;
+import java.util.Arrays;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiConsumer;
 import javax.sql.DataSource;
 import org.junit.jupiter.api.Test;
@@ -30,7 +42,7 @@ class HoldAtMostTest extends Applications {
             work.run();
         }
 
-        @Locked(name = "report", holdAtMost = "${limit}", fenced = true)
+        @Locked(name = "report", holdAtMost = "${limit}", fenced = true, patience = "1h")
         @Transactional
         public void fenced(Runnable work) {
             work.run();
@@ -51,6 +63,22 @@ class HoldAtMostTest extends Applications {
         @Locked(name = "report", holdAtMost = "${limit}")
         public CompletableFuture<String> later(CompletableFuture<String> work) {
             return work;
+        }
+
+        @Locked(name = "plain-future", holdAtMost = "${limit}")
+        public Future<String> plainFuture(Future<String> work) {
+            return work;
+        }
+
+        @Locked(name = "report", holdAtMost = "${limit}")
+        public void facade(Runnable work) {
+            work.run();
+        }
+
+        @Locked(name = "report", fenced = true, patience = "1h")
+        @Transactional
+        public void fencedWithoutLimit(Runnable work) {
+            work.run();
         }
     }
 
@@ -101,6 +129,72 @@ class HoldAtMostTest extends Applications {
         assertThat(rival.lock("report").tryRun(PATIENCE, lease -> work.complete("late")))
                 .isTrue();
         assertThatThrownBy(result::join).hasCauseInstanceOf(LeaseLostException.class);
+    }
+
+    @RealTime
+    @Test
+    void aFutureThatHangsKeepsNoThreadAfterItsLimit() {
+        Reports reports = start(Reports.class, "limit=2s");
+        CompletableFuture<String> work = new CompletableFuture<>();
+        own(() -> work.complete("late"));
+        Set<Thread> before = threadsInCalls();
+        CompletableFuture<String> result = reports.later(work);
+
+        assertThat(reports.plainFuture(new FutureTask<>(() -> "never")))
+                .failsWithin(PATIENCE)
+                .withThrowableThat()
+                .withCauseInstanceOf(LeaseLostException.class);
+
+        await().during(Duration.ofMillis(300)).until(() -> before.containsAll(threadsInCalls()));
+        assertThat(result).isNotDone();
+    }
+
+    private static Set<Thread> threadsInCalls() {
+        Map<Thread, StackTraceElement[]> stacks = new HashMap<>(Thread.getAllStackTraces());
+        stacks.values().removeIf(stack -> !Arrays.toString(stack).contains("spring.internal.call."));
+        return stacks.keySet();
+    }
+
+    @RealTime
+    @Test
+    void aFutureWithinItsLimitKeepsItsLockWhileTheClientCloses() {
+        CompletableFuture<String> work = new CompletableFuture<>();
+        CompletableFuture<String> result = start(Reports.class, "limit=1h").later(work);
+        own(() -> work.complete("late"));
+        client.close();
+        assertThat(isHeld("report")).isTrue();
+        work.complete("done");
+        assertThat(result).isCompletedExceptionally();
+        await().until(() -> !isHeld("report"));
+    }
+
+    @RealTime
+    @Test
+    void aCallerAtABlockedFenceGivesUpItsConnectionAndDoesNotBeginLate() throws Exception {
+        PostgresServer postgres = own(new PostgresServer());
+        String url = postgres.url() + "?user=test";
+        Reports reports = start(Reports.class, "limit=1s", "spring.datasource.url=" + url);
+        Connection hung = own(DriverManager.getConnection(url));
+        hung.setAutoCommit(false);
+        new JdbcFence().check(hung, "report", 1);
+        AtomicInteger runs = new AtomicInteger();
+        Runnable direct = () -> reports.fenced(runs::incrementAndGet);
+        Runnable nested = () -> reports.facade(() -> reports.fencedWithoutLimit(runs::incrementAndGet));
+
+        for (Runnable call : List.of(direct, nested)) {
+            long start = System.nanoTime();
+            assertThat(CompletableFuture.runAsync(call))
+                    .failsWithin(PATIENCE)
+                    .withThrowableThat()
+                    .withCauseInstanceOf(LockBusyException.class);
+            assertThat(Duration.ofNanos(System.nanoTime() - start)).isGreaterThan(Duration.ofMillis(2_900));
+        }
+
+        CompletableFuture<Void> late = CompletableFuture.runAsync(direct);
+        await().until(() -> number("SELECT count(*) FROM pg_locks WHERE NOT granted") == 1 && !isHeld("report"));
+        hung.rollback();
+        assertThatThrownBy(late::join).hasCauseInstanceOf(LeaseLostException.class);
+        assertThat(runs).hasValue(0);
     }
 
     static class Once {

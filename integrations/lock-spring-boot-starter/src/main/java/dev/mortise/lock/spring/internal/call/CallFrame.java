@@ -1,14 +1,23 @@
 package dev.mortise.lock.spring.internal.call;
 
 import dev.mortise.lock.Lease;
+import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spring.Locked;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** A call of a {@link Locked} method that this thread is in. */
+/**
+ * A call of a {@link Locked} method that this thread is in.
+ *
+ * @param limit when the first {@code holdAtMost} of this call and its callers ends; nothing commits after that
+ */
 public record CallFrame(
-        String declaredName, List<Lease> leases, @Nullable CallFrame caller) {
+        String declaredName,
+        List<Lease> leases,
+        Deadline limit,
+        @Nullable CallFrame caller) {
     private static final ThreadLocal<@Nullable CallFrame> INNERMOST = new ThreadLocal<>();
 
     public static @Nullable CallFrame innermost() {
@@ -25,7 +34,16 @@ public record CallFrame(
     }
 
     public static void enter(String declaredName, List<Lease> leases) {
-        INNERMOST.set(new CallFrame(declaredName, leases, INNERMOST.get()));
+        enter(declaredName, leases, Nanos.FOREVER);
+    }
+
+    static CallFrame enter(String declaredName, List<Lease> leases, long limitNanos) {
+        CallFrame caller = INNERMOST.get();
+        Deadline limit =
+                caller == null ? Deadline.after(limitNanos) : caller.limit().part(limitNanos);
+        CallFrame frame = new CallFrame(declaredName, leases, limit, caller);
+        INNERMOST.set(frame);
+        return frame;
     }
 
     public static void leave() {

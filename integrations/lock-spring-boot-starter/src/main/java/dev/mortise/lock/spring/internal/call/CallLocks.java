@@ -5,13 +5,14 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.ThreadLock;
+import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spring.internal.method.LockedMethod;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
@@ -73,7 +74,7 @@ final class CallLocks {
                 // The thread can re-enter the lock for as long as its transaction keeps it.
                 ThreadLock view = client.lock(name).asLock();
                 view.lockWith(lease);
-                Held held = forAnyThread(lease);
+                Held held = forAnyThread(lease, method);
                 return new Held(lease, () -> {
                     try {
                         held.release().run();
@@ -91,7 +92,7 @@ final class CallLocks {
                     ? enclosing.map(lease -> new Held(lease, () -> {}))
                     : client.permits(name, method.permits())
                             .tryAcquire(patience)
-                            .map(CallLocks::forAnyThread);
+                            .map(lease -> forAnyThread(lease, method));
         }
         if (method.returnsStage()) {
             Optional<Lease> lease = switch (kind) {
@@ -99,7 +100,7 @@ final class CallLocks {
                 case WRITE -> client.shared(name).tryAcquireWrite(patience);
                 default -> client.lock(name).holdAtMost(method.holdAtMost()).tryAcquire(patience);
             };
-            return lease.map(CallLocks::forAnyThread);
+            return lease.map(held -> forAnyThread(held, method));
         }
         ThreadLock lock = switch (kind) {
             case READ -> client.shared(name).readLock();
@@ -111,15 +112,16 @@ final class CallLocks {
                 : Optional.empty();
     }
 
-    private static Held forAnyThread(Lease lease) {
-        CompletableFuture<Void> released = new CompletableFuture<>();
+    private static Held forAnyThread(Lease lease, LockedMethod method) {
+        CountDownLatch released = new CountDownLatch(1);
+        Deadline limit = Deadline.after(method.holdAtMost());
         // A closing client releases a lock when its loss callbacks return, so this callback waits for the work.
-        lease.onLoss(loss -> released.join());
+        lease.onLoss(loss -> limit.awaitUninterruptibly(released::await));
         return new Held(lease, () -> {
             try (lease) {
                 lease.ensureHeld();
             } finally {
-                released.complete(null);
+                released.countDown();
             }
         });
     }

@@ -6,6 +6,7 @@ import dev.mortise.lock.LockBody;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.Outcome;
 import dev.mortise.lock.ThreadLock;
+import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spring.Locked;
@@ -20,6 +21,7 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
 import org.springframework.aop.ProxyMethodInvocation;
@@ -58,8 +60,7 @@ final class LockedCall {
     /** Whether an outer retry has begun this run before. It has then marked the interval, and must not be skipped. */
     private final boolean resumesJob;
 
-    private final long fenceDeadline;
-
+    private long fenceDeadline;
     private List<Lease> leases = List.of();
     private List<ResourceHolderSupport> resources = outer.resources();
     private boolean joinsOuterTransaction = outer.isOpen();
@@ -67,6 +68,12 @@ final class LockedCall {
     private Commit commit = Commit.NO_TRANSACTION;
     /** The stage of a future reads it on another thread. */
     private volatile boolean committedBehindFence;
+
+    /** Whether a job or an event's handler has returned, and its transaction, if it has one, has committed. */
+    private boolean succeeded;
+
+    /** An outer retry gets this loss again, because it would otherwise repeat finished work. */
+    private @Nullable LeaseLostException lossAfterSuccess;
 
     private @Nullable Throwable failureAfterCommit;
     private @Nullable Object result;
@@ -82,6 +89,7 @@ final class LockedCall {
         resumesJob = method.kind() == Kind.AT_MOST_EVERY
                 && earlier != null
                 && (earlier.phase != Phase.WAITING || earlier.resumesJob);
+        lossAfterSuccess = earlier == null ? null : earlier.lossAfterSuccess;
         call.setUserAttribute(ATTRIBUTE, this);
         fenceDeadline = System.nanoTime() + Nanos.of(method.patience());
     }
@@ -96,6 +104,9 @@ final class LockedCall {
         Consumer<CompletableFuture<?>> end = beans.calls().beginCall();
         CompletableFuture<?> work = CompletableFuture.completedFuture(null);
         try {
+            if (lossAfterSuccess != null) {
+                throw lossAfterSuccess;
+            }
             if (method.isFenced()) {
                 beans.fences().prepare(method);
             }
@@ -113,6 +124,7 @@ final class LockedCall {
             work = runUnder(locks.get());
             return result;
         } catch (Throwable e) {
+            rememberLoss(e);
             observation.failed(e);
             if (e instanceof InterruptedException
                     && phase == Phase.WAITING
@@ -128,6 +140,16 @@ final class LockedCall {
                 }
                 observation.stop();
             }));
+        }
+    }
+
+    /** The loss is a suppressed exception if a callback has thrown after the commit. */
+    private void rememberLoss(Throwable failure) {
+        if (succeeded) {
+            Stream.concat(Stream.of(failure), Stream.of(failure.getSuppressed()))
+                    .filter(LeaseLostException.class::isInstance)
+                    .findFirst()
+                    .ifPresent(loss -> lossAfterSuccess = (LeaseLostException) loss);
         }
     }
 
@@ -170,6 +192,7 @@ final class LockedCall {
         } catch (RolledBack e) {
             return result;
         } catch (LeaseLostException e) {
+            rememberLoss(e);
             if (phase != Phase.RETURNED || !committedBehindFence) {
                 throw e;
             }
@@ -192,6 +215,7 @@ final class LockedCall {
 
     /** Returns a future that completes when the method's work has ended. */
     private CompletableFuture<?> runUnder(CallLocks locks) throws Throwable {
+        Deadline limit = Deadline.after(method.holdAtMost());
         try {
             try {
                 proceed(locks);
@@ -202,7 +226,13 @@ final class LockedCall {
             locks.done().ifPresent(e::addSuppressed);
             throw e;
         }
-        Optional<CompletionStage<?>> pending = method.returnsStage() ? Results.stageOf(result) : Optional.empty();
+        Runnable ensureHeld = () -> {
+            if (!committedBehindFence) {
+                locks.ensureHeld();
+            }
+        };
+        Optional<CompletionStage<?>> pending =
+                method.returnsStage() ? Results.stageOf(result, limit, ensureHeld) : Optional.empty();
         if (pending.isPresent()) {
             CompletableFuture<?> released = Results.releasedAfter(pending.get(), () -> release(locks));
             result = released;
@@ -232,7 +262,10 @@ final class LockedCall {
                 views.add(view);
             }
         }
-        CallFrame.enter(method.name(), leases);
+        long limitNanos = enclosing.containsAll(leases) ? Nanos.FOREVER : Nanos.of(method.holdAtMost());
+        CallFrame frame = CallFrame.enter(method.name(), leases, limitNanos);
+        // Each expiry admits another caller, so longer waits for a hung transaction would take every connection.
+        fenceDeadline = Nanos.earlier(fenceDeadline, frame.limit().end());
         try (Observation.Scope scope = observation.acquired()) {
             result = Results.evaluated(call.proceed(), call.getMethod().getReturnType());
         } finally {
@@ -245,6 +278,20 @@ final class LockedCall {
     @Nullable
     Object insideTransaction(MethodInvocation inner) throws Throwable {
         beforeMethod();
+        // A retry's pause, or the wait at the fence, may have outlasted a lease.
+        leases.forEach(Lease::ensureHeld);
+        Object value = invokeMethod(inner);
+        if (method.isJob() || method.kind() == Kind.ONCE) {
+            if (Transactions.Snapshot.take().isOpen()) {
+                Transactions.afterCommit(() -> succeeded = true);
+            } else {
+                succeeded = true;
+            }
+        }
+        return value;
+    }
+
+    private @Nullable Object invokeMethod(MethodInvocation inner) throws Throwable {
         if (!method.kind().recordsSuccess() || !Transactions.Snapshot.take().isOpen()) {
             return inner.proceed();
         }

@@ -1,6 +1,7 @@
 package dev.mortise.lock.spring.internal.call;
 
 import dev.mortise.lock.LeaseLostException;
+import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Threads;
 import java.util.Objects;
 import java.util.Optional;
@@ -8,6 +9,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
 import java.util.stream.BaseStream;
 import java.util.stream.DoubleStream;
@@ -41,8 +44,8 @@ final class Results {
         }
     }
 
-    /** A plain future has no callbacks, so a thread waits for it. */
-    static Optional<CompletionStage<?>> stageOf(@Nullable Object result) {
+    /** A plain future has no callbacks, so a thread waits for it. At the limit, {@code ensureHeld} fails the stage. */
+    static Optional<CompletionStage<?>> stageOf(@Nullable Object result, Deadline limit, Runnable ensureHeld) {
         if (result instanceof CompletionStage<?> stage) {
             return Optional.of(stage);
         }
@@ -53,7 +56,12 @@ final class Results {
         Threads.factory("mortise-future")
                 .newThread(() -> {
                     try {
-                        stage.complete(future.get());
+                        try {
+                            stage.complete(future.get(limit.left(), TimeUnit.NANOSECONDS));
+                        } catch (TimeoutException e) {
+                            ensureHeld.run();
+                            stage.complete(future.get());
+                        }
                     } catch (ExecutionException e) {
                         stage.completeExceptionally(Objects.requireNonNullElse(e.getCause(), e));
                     } catch (InterruptedException | RuntimeException e) {

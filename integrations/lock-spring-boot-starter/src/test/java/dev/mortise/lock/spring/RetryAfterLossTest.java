@@ -1,0 +1,163 @@
+package dev.mortise.lock.spring;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import dev.mortise.lock.LeaseLostException;
+import dev.mortise.lock.RealTime;
+import java.util.Iterator;
+import java.util.List;
+import java.util.function.BiConsumer;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.aop.framework.Advised;
+import org.springframework.context.annotation.Import;
+import org.springframework.retry.annotation.Backoff;
+import org.springframework.retry.annotation.RetryConfiguration;
+import org.springframework.retry.annotation.Retryable;
+import org.springframework.retry.interceptor.RetryInterceptorBuilder;
+import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.interceptor.TransactionAspectSupport;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+
+/** What a framework's retry may run after a lease was lost. */
+@RealTime
+class RetryAfterLossTest extends Applications {
+    @Import(RetryConfiguration.class)
+    static class Deposits {
+        @Locked(name = "account", holdAtMost = "2s")
+        @Retryable(backoff = @Backoff(1))
+        public void deposit(Runnable work) {
+            work.run();
+        }
+    }
+
+    static class Jobs {
+        @Locked(name = "atMost", key = "#id", atMostEvery = "55m")
+        public void atMost(int id, Runnable work) {
+            work.run();
+        }
+
+        @Locked(name = "untilDone", key = "#id", untilDoneEvery = "55m")
+        public void untilDone(int id, Runnable work) {
+            work.run();
+        }
+
+        @Locked(name = "once", key = "#id", onceFor = "55m")
+        public void once(int id, Runnable work) {
+            work.run();
+        }
+    }
+
+    @Transactional
+    static class TransactionalJobs extends Jobs {
+        @Override
+        public void atMost(int id, Runnable work) {
+            work.run();
+        }
+
+        @Override
+        public void untilDone(int id, Runnable work) {
+            work.run();
+        }
+
+        @Override
+        public void once(int id, Runnable work) {
+            work.run();
+        }
+    }
+
+    /** The retry is outside the lock, where Boot 4 puts it. */
+    private BiConsumer<Integer, Runnable> retried(Class<? extends Jobs> bean, String method) {
+        Jobs jobs = start(bean);
+        jdbc.execute("CREATE TABLE bookings (n INT)");
+        ((Advised) jobs)
+                .addAdvice(0, RetryInterceptorBuilder.stateless().maxAttempts(4).build());
+        return switch (method) {
+            case "atMost" -> jobs::atMost;
+            case "untilDone" -> jobs::untilDone;
+            default -> jobs::once;
+        };
+    }
+
+    /** Each attempt takes the next step, if one is left, and then books. */
+    private Runnable attempts(Runnable... steps) {
+        Iterator<Runnable> next = List.of(steps).iterator();
+        return () -> {
+            if (next.hasNext()) {
+                next.next().run();
+            }
+            jdbc.update("INSERT INTO bookings VALUES (1)");
+        };
+    }
+
+    private int booked() {
+        return jdbc.update("DELETE FROM bookings");
+    }
+
+    private static void fail() {
+        throw new ArithmeticException();
+    }
+
+    private static Runnable afterCommit(Runnable... actions) {
+        return () -> TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+            @Override
+            public void afterCommit() {
+                List.of(actions).forEach(Runnable::run);
+            }
+        });
+    }
+
+    @Test
+    void noAttemptBeginsUnderALostLease() {
+        Deposits deposits = start(Deposits.class);
+        jdbc.execute("CREATE TABLE bookings (n INT)");
+        assertThatThrownBy(() -> deposits.deposit(attempts(() -> {
+                    await().until(() -> !isHeld("account"));
+                    fail();
+                })))
+                .isInstanceOf(LeaseLostException.class);
+        assertThat(booked()).isZero();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"atMost", "untilDone", "once"})
+    void aRetryDoesNotRepeatAnAttemptThatReturned(String method) {
+        BiConsumer<Integer, Runnable> job = retried(Jobs.class, method);
+
+        assertThatThrownBy(() -> job.accept(1, attempts(this::loseLease))).isInstanceOf(LeaseLostException.class);
+        assertThatThrownBy(() -> job.accept(2, attempts(RetryAfterLossTest::fail, this::loseLease)))
+                .isInstanceOf(LeaseLostException.class);
+        assertThat(booked()).isEqualTo(2);
+
+        job.accept(1, attempts());
+        assertThat(booked()).as("another call").isEqualTo(method.equals("atMost") ? 0 : 1);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"atMost", "untilDone", "once"})
+    void aRetryRepeatsOnlyAnAttemptThatRolledBack(String method) {
+        BiConsumer<Integer, Runnable> job = retried(TransactionalJobs.class, method);
+
+        assertThatThrownBy(() -> job.accept(1, attempts(afterCommit(this::loseLease))))
+                .isInstanceOf(LeaseLostException.class);
+        assertThatThrownBy(() -> job.accept(2, attempts(afterCommit(this::loseLease, RetryAfterLossTest::fail))))
+                .isInstanceOf(LeaseLostException.class);
+        assertThat(booked()).isEqualTo(2);
+
+        job.accept(3, attempts(this::loseLease));
+        assertThat(booked()).isOne();
+    }
+
+    @Test
+    void aJobThatRolledItselfBackIsRetriedAfterItsLoss() {
+        retried(TransactionalJobs.class, "atMost").accept(1, attempts(() -> {
+            TransactionAspectSupport.currentTransactionStatus().setRollbackOnly();
+            loseLease();
+        }));
+        assertThat(booked()).isOne();
+    }
+}
