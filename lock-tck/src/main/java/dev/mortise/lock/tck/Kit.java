@@ -244,6 +244,7 @@ final class Kit implements AutoCloseable {
         Failure failure = findings.failure(rule);
         failure = failure == null ? runner.recurringException() : failure;
         if (failure != null) {
+            findings.causes().addTrial(rule);
             return failed(failure, findings.tries(rule));
         }
         String missing = findings.describeMissingResponses();

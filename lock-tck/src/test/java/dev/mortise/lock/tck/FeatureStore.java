@@ -2,6 +2,7 @@ package dev.mortise.lock.tck;
 
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Consistency;
@@ -140,6 +141,9 @@ final class FeatureStore implements Store, Faults {
             }
             Renewal renewal = locks.renew(grants);
             for (Grant live : renewal.live()) {
+                if (wrong == Wrong.RENEWED_HEIR_NEVER_ENDS && Owners.is(live.owner(), Owners.State.IN_USE)) {
+                    locks.adopt(live, Trial.claim(live.name(), Duration.ofDays(1)));
+                }
                 if (wrong == Wrong.RENEWAL_ERASES_MARK) {
                     marks.advance(live.claim(), Long.MAX_VALUE, 0);
                 }

@@ -2,9 +2,13 @@ package dev.mortise.lock.tck;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.spi.Renewal;
 import dev.mortise.lock.tck.internal.model.Clock;
 import dev.mortise.lock.tck.internal.model.Delays;
 import dev.mortise.lock.tck.internal.model.Rule;
@@ -15,9 +19,16 @@ import dev.mortise.lock.tck.internal.run.RuleResult;
 import dev.mortise.lock.tck.internal.run.Settings;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collection;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 /** What an author reads first: the progress, the first rule and its scenario. */
@@ -35,8 +46,9 @@ class FirstFailureTest {
     }
 
     private static List<RuleResult> failures(Store store) throws Exception {
-        return failures(
-                store, Settings.dedicated(Clock.MACHINE, DELAYS, 1, 20, RuleTest.rules(Method.SCENARIOS, Method.CUTS)));
+        Set<Rule> rules = RuleTest.rules(Method.SCENARIOS, Method.CUTS);
+        rules.add(Rule.R3_1);
+        return failures(store, Settings.dedicated(Clock.MACHINE, DELAYS, 1, 20, rules));
     }
 
     private static Store sketch(Wrong wrong) {
@@ -81,6 +93,82 @@ class FirstFailureTest {
                 .extracting(RuleResult::rule)
                 .startsWith(Rule.R3_1)
                 .contains(Rule.R9_15);
+    }
+
+    /** Chapters 0 to 4, without the rules that need client processes. */
+    private static Stream<Rule> brokenBasics(UnaryOperator<LockBackend> wrapper) throws Exception {
+        Set<Rule> rules = EnumSet.range(Rule.R0_1, Rule.R4_9);
+        rules.removeIf(rule -> !RuleTest.isInShortRun(rule));
+        Store store = new WrappedStore(new MemoryTest().store(), wrapper);
+        return failures(store, Settings.dedicated(Clock.MACHINE, DELAYS, 1, 20, rules)).stream()
+                .map(RuleResult::rule);
+    }
+
+    private static LockStoreException conflict() {
+        return LockStoreException.transientFailure("model", "conflict", "retry", false, null);
+    }
+
+    @Test
+    void anExceptionAtALostRaceComesBeforeTheWaitsThatItFails() throws Exception {
+        Set<String> writing = ConcurrentHashMap.newKeySet();
+        assertThat(brokenBasics(backend -> new ForwardingBackend(backend) {
+                    @Override
+                    public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
+                        if (!writing.add(claim.name())) {
+                            throw conflict();
+                        }
+                        try {
+                            LockSupport.parkNanos(2_000_000); // The write takes this long.
+                            return super.acquire(claim, patience);
+                        } finally {
+                            writing.remove(claim.name());
+                        }
+                    }
+                }))
+                .startsWith(Rule.R0_4)
+                .contains(Rule.R4_3);
+    }
+
+    @Test
+    void aFirstRenewalThatThrowsInEveryClientIsFound() throws Exception {
+        assertThat(brokenBasics(backend -> new ForwardingBackend(backend) {
+                    private final AtomicBoolean prepared = new AtomicBoolean();
+
+                    @Override
+                    public Renewal renew(Collection<Grant> grants) {
+                        if (!prepared.getAndSet(true)) {
+                            throw conflict();
+                        }
+                        return super.renew(grants);
+                    }
+                }))
+                .startsWith(Rule.R0_4);
+    }
+
+    @Test
+    void aReleaseThatThrowsForAnExpiredClaimIsNotBlamedOnAWait() throws Exception {
+        assertThat(brokenBasics(backend -> new ForwardingBackend(backend) {
+                    private final Set<Claim> unreleased = ConcurrentHashMap.newKeySet();
+
+                    @Override
+                    public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
+                        Attempt attempt = super.acquire(claim, patience);
+                        attempt.grant().ifPresent(grant -> unreleased.add(claim));
+                        return attempt;
+                    }
+
+                    @Override
+                    public boolean release(Claim claim) {
+                        boolean live = super.release(claim);
+                        if (live) {
+                            unreleased.remove(claim);
+                        } else if (unreleased.contains(claim)) {
+                            throw conflict();
+                        }
+                        return live;
+                    }
+                }))
+                .startsWith(Rule.R0_4);
     }
 
     @Test

@@ -13,17 +13,23 @@ import dev.mortise.lock.tck.internal.model.Delays;
 import dev.mortise.lock.tck.internal.model.Rule;
 import dev.mortise.lock.tck.internal.rules.RuleTest;
 import dev.mortise.lock.tck.internal.rules.RuleTest.Method;
+import dev.mortise.lock.tck.internal.run.Clients;
+import dev.mortise.lock.tck.internal.run.Deployment;
 import dev.mortise.lock.tck.internal.run.ForwardingBackend;
+import dev.mortise.lock.tck.internal.run.ProxyControls;
 import dev.mortise.lock.tck.internal.run.RuleResult;
 import dev.mortise.lock.tck.internal.run.RuleResult.Status;
 import dev.mortise.lock.tck.internal.run.Settings;
+import dev.mortise.lock.tck.internal.run.Trials;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
 import java.util.EnumSet;
 import java.util.List;
+import java.util.OptionalLong;
 import java.util.Random;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
@@ -92,6 +98,7 @@ class TimeoutsTest {
     void timeoutsBreakNoRuleOfTheModel() throws Exception {
         VirtualClock clock = new VirtualClock();
         Set<Rule> rules = RuleTest.rules(Method.SCENARIOS);
+        rules.add(Rule.R3_1);
         Store store = busy(new SketchStore(clock, null, Duration.ofMillis(3)), 1);
         try (Kit kit = new Kit(store, Settings.dedicated(clock, DELAYS, 1, 3000, rules))) {
             for (Rule rule : rules) {
@@ -137,5 +144,61 @@ class TimeoutsTest {
             }
         });
         assertThat(FeatureRulesTest.judge(store, Rule.R4_1).message()).contains("a held lock was granted");
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {0, 1})
+    void aCircuitBreakerThatOpensOnceIsNoConflict(int failingClient) throws Exception {
+        Set<String> names = ConcurrentHashMap.newKeySet();
+        AtomicInteger races = new AtomicInteger();
+        AtomicInteger clients = new AtomicInteger();
+        Store store = new WrappedStore(new MemoryTest().store(), backend -> new ForwardingBackend(backend) {
+            private final boolean fails = clients.incrementAndGet() % 2 == failingClient;
+            private volatile long closesAt = System.nanoTime();
+
+            @Override
+            public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
+                if (!names.add(claim.name()) && fails && races.incrementAndGet() == 50) {
+                    closesAt = System.nanoTime() + Duration.ofMillis(500).toNanos();
+                }
+                if (System.nanoTime() - closesAt < 0) {
+                    throw timeout();
+                }
+                return super.acquire(claim, patience);
+            }
+        });
+        assertThat(trial(store, Rule.R0_4).status()).isEqualTo(Status.PASSED);
+        assertThat(races).hasValueGreaterThan(50);
+    }
+
+    @Test
+    void writesThatTimeOutAreNoConflictOfMarks() throws Exception {
+        AtomicInteger writes = new AtomicInteger();
+        Store store = new WrappedStore(new MemoryTest().store(), backend -> new ForwardingBackend(backend) {
+            @Override
+            public OptionalLong advance(Claim by, long from, long to) {
+                if (from >= 0 && writes.incrementAndGet() % 50 == 0) {
+                    throw timeout();
+                }
+                return super.advance(by, from, to);
+            }
+        });
+        assertThat(FeatureRulesTest.judge(store, Rule.R9_3).status()).isEqualTo(Status.PASSED);
+    }
+
+    /** Runs only the rule's dedicated test. */
+    private static RuleResult trial(Store store, Rule rule) throws Exception {
+        Settings settings = Settings.dedicated(Clock.MACHINE, DELAYS, 1, 0, Set.of(rule));
+        Clients clients = new Clients(store, settings, new Deployment());
+        try {
+            return new Trials(
+                            store,
+                            settings,
+                            clients,
+                            new ProxyControls(TcpProxy::jitterRequests, TcpProxy::dropReplies))
+                    .judge(rule, RuleTest.of(rule).trial());
+        } finally {
+            clients.close();
+        }
     }
 }

@@ -50,6 +50,7 @@ enum Wrong {
 
     NEVER_ENDS(Rule.R3_1, "never expires claims"),
     ENDS_TWICE_AS_LATE(Rule.R3_1, "keeps claims twice as long as it declares"),
+    RENEWED_HEIR_NEVER_ENDS(Rule.R3_1, "never expires the renewed claim of a reservation's body"),
     RENEW_GIVES_UP(Rule.R3_2, "reports ended when it could not check the claim"),
     ENDS_EARLY(Rule.R3_2, "keeps claims for half the lease that it grants"),
     CLEAN_UP_IGNORES_ADOPT(Rule.R3_2, "deletes a record after two leases, although an heir has lengthened it"),
@@ -173,7 +174,8 @@ enum Wrong {
     CLOSE_ENDS_ADOPTED(Rule.R9_14, "releases adopted claims when their client closes");
 
     /** The bugs that need real time to be detected, because they need threads or a whole run's statistics. */
-    private static final List<Wrong> REAL = List.of(CHECK_THEN_ACT, HELD_IS_A_FAILURE, DECIDES_BEFORE_THE_WAIT);
+    private static final List<Wrong> REAL =
+            List.of(CHECK_THEN_ACT, HELD_IS_A_FAILURE, DECIDES_BEFORE_THE_WAIT, RENEWED_HEIR_NEVER_ENDS);
 
     final Rule rule;
     final String what;

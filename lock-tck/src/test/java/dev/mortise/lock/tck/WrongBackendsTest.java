@@ -150,7 +150,9 @@ class WrongBackendsTest {
         if (wrong.rule.scope == Rule.Scope.ROUTINE) {
             return RoutineRulesTest.judge(wrong, wrong.rule);
         }
-        if (wrong.rule.number().startsWith("9.") || wrong.rule == Rule.R7_16) {
+        if (wrong.rule.number().startsWith("9.")
+                || wrong.rule == Rule.R7_16
+                || wrong == Wrong.RENEWED_HEIR_NEVER_ENDS) {
             return FeatureRulesTest.judge(new FeatureStore(wrong), wrong.rule);
         }
         try (Kit kit = new Kit(

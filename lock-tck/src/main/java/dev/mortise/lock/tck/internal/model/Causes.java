@@ -69,7 +69,7 @@ public final class Causes {
 
     /** Records that the dedicated test of this rule has failed. */
     public synchronized void addTrial(Rule rule) {
-        if (isBasic(rule) && rule.compareTo(Rule.R1_1) >= 0) {
+        if (isBasic(rule) && rule.compareTo(Rule.R0_4) >= 0) {
             basic.add(rule);
         }
     }

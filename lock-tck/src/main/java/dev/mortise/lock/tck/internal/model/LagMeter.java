@@ -50,8 +50,12 @@ public final class LagMeter implements AutoCloseable {
     }
 
     /** Returns the delay to allow for, in nanoseconds, based on the worst sample since the history began. */
-    public synchronized long during(History history) {
-        long begun = history.events().stream().mapToLong(Event::invoked).min().orElse(Long.MAX_VALUE);
+    public long during(History history) {
+        return since(history.events().stream().mapToLong(Event::invoked).min().orElse(Long.MAX_VALUE));
+    }
+
+    /** As {@link #during}, from this {@link System#nanoTime}. */
+    public synchronized long since(long begun) {
         return DELAYED_STEPS
                 * all.stream()
                         .filter(late -> late.when - begun >= 0)

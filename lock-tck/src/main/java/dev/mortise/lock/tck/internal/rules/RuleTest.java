@@ -85,7 +85,8 @@ public record RuleTest(Method method, Trials.Body trial) {
             case R0_4 -> Method.EXCEPTIONS.with(ConnectionTrials::races);
             case R1_1, R1_2, R1_3, R1_4, R1_5 -> Method.SCENARIOS.alone();
             case R2_1, R2_2, R2_3, R2_4, R2_5, R2_6, R2_7 -> Method.SCENARIOS.alone();
-            case R3_1, R3_2, R3_3, R3_4, R3_5, R3_6, R3_7 -> Method.SCENARIOS.alone();
+            case R3_1 -> Method.AFTER_SCENARIOS.with(Trials.ignoringFailures(GrantTrials::abandonedHeirs));
+            case R3_2, R3_3, R3_4, R3_5, R3_6, R3_7 -> Method.SCENARIOS.alone();
             case R3_8 -> Method.AFTER_SCENARIOS.with(Trials.ignoringFailures(GrantTrials::blockedRenewal));
             case R3_9, R3_10 -> Method.CLOCKS.alone();
             case R3_11 -> Method.BESIDE_SCENARIOS.with(GrantTrials::shortestLease);

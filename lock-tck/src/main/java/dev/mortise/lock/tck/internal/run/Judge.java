@@ -63,7 +63,8 @@ record Judge(
                     && scenario.find(kind).isPresent()
                     && !fails(scenario.without(kind), lease, at)
                     && (verdict.findings().isEmpty()
-                            ? throwsAgain(scenario, history, lease, at)
+                            ? throwsAgain(
+                                    history, () -> player(scenario, lease, at).play())
                             : !replay(scenario, lease, at).isEmpty())) {
                 Rule rule = kind == Kind.NAMES
                         ? ruleOfNames(first.get().rule())
@@ -129,11 +130,15 @@ record Judge(
         };
     }
 
+    interface Replay<E extends Exception> {
+        History play() throws E;
+    }
+
     /** Whether one of the calls that threw does so in a replay too, or in three if it may have timed out. */
-    boolean throwsAgain(Scenario scenario, History first, Duration lease, Place at) throws InterruptedException {
+    static <E extends Exception> boolean throwsAgain(History first, Replay<E> replay) throws E {
         Set<String> calls = first.failedCalls();
         for (int again = 0; again < (calls.contains(History.PERMANENT) ? 1 : 3) && !calls.isEmpty(); again++) {
-            calls.retainAll(player(scenario, lease, at).play().failedCalls());
+            calls.retainAll(replay.play().failedCalls());
         }
         return !calls.isEmpty();
     }

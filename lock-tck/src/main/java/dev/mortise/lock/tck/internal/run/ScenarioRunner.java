@@ -331,11 +331,21 @@ public final class ScenarioRunner implements AutoCloseable {
     public @Nullable Failure recurringException() throws Exception {
         clients.close();
         for (Failure suspect : findings.suspects()) {
-            if (judge.throwsAgain(suspect.scenario(), suspect.history(), suspect.lease(), clients.here())) {
+            if (Judge.throwsAgain(suspect.history(), () -> replayWithNewClients(suspect))) {
                 return suspect;
             }
         }
         return null;
+    }
+
+    /** A call may throw only the first time that a client makes it. */
+    private History replayWithNewClients(Failure suspect) throws Exception {
+        try {
+            return judge.player(suspect.scenario(), suspect.lease(), clients.here())
+                    .play();
+        } finally {
+            clients.close();
+        }
     }
 
     /** Records how a holder that pauses beyond its lease overwrites the next holder's update, on a lock without tokens. */

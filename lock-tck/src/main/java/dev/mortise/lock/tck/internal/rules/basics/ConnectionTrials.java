@@ -12,6 +12,7 @@ import dev.mortise.lock.spi.Consistency;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.tck.internal.run.Clients;
 import dev.mortise.lock.tck.internal.run.Timeouts;
 import dev.mortise.lock.tck.internal.run.Trial;
 import java.time.Duration;
@@ -112,19 +113,25 @@ public final class ConnectionTrials {
 
     /**
      * A transient failure may be a timeout of a busy machine. It counts as a conflict if it is much more frequent in races
-     * than in the same calls without a race.
+     * than in the same calls without a race. It must also recur with new clients, because a circuit breaker turns one
+     * timeout into many failures.
      */
     public static int races(Trial trial) throws Exception {
-        List<LockBackend> clients = List.of(trial.connectWithoutRetries(), trial.connectWithoutRetries());
         Queue<RuntimeException> racing = new ConcurrentLinkedQueue<>();
         Queue<RuntimeException> alone = new ConcurrentLinkedQueue<>();
+        int runsThatThrew = 0;
         for (int run = 0; run == 0 || (racing.size() > alone.size() && run < 8); run++) {
-            int calls = RACERS * raceForAllStates(trial, clients, racing);
-            for (int i = 0; i < calls && racing.size() > alone.size(); i++) {
-                use(trial, clients.get(0), trial.newName(), alone);
+            try (LockBackend one = Clients.connect(trial.store()::connect);
+                    LockBackend other = Clients.connect(trial.store()::connect)) {
+                int before = racing.size();
+                int calls = RACERS * raceForAllStates(trial, List.of(one, other), racing);
+                runsThatThrew += racing.size() > before ? 1 : 0;
+                for (int i = 0; i < calls && racing.size() > alone.size(); i++) {
+                    use(trial, one, trial.newName(), alone);
+                }
             }
             require(
-                    racing.size() < 8 * (1 + alone.size())
+                    (runsThatThrew < 2 || racing.size() < 8 * (1 + alone.size()))
                             && racing.stream()
                                             .filter(e -> !Timeouts.isTransient(e))
                                             .count()

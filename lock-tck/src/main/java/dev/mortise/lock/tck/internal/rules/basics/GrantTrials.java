@@ -7,17 +7,22 @@ import static dev.mortise.lock.tck.internal.run.Trial.start;
 import static dev.mortise.lock.tck.internal.run.Trial.tryAcquire;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
 import dev.mortise.lock.tck.internal.model.Delays;
+import dev.mortise.lock.tck.internal.model.LagMeter;
 import dev.mortise.lock.tck.internal.run.Parallel;
 import dev.mortise.lock.tck.internal.run.Trial;
+import dev.mortise.lock.tck.internal.scenario.Names;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.FutureTask;
+import java.util.stream.Stream;
 
 /** Chapters 3 and 5: the cases of leases and tokens that need threads, many calls or an extreme length. */
 public final class GrantTrials {
@@ -25,6 +30,49 @@ public final class GrantTrials {
     private static final int GRANTS = 130;
 
     private GrantTrials() {}
+
+    /** Heirs with each kind of tagged owner renew once, and then their clients are gone. */
+    public static int abandonedHeirs(Trial trial) throws Exception {
+        if (!trial.guarantees().outlivesClient()) {
+            return 0;
+        }
+        LockBackend next = trial.connect();
+        try (LagMeter lag = new LagMeter()) {
+            Parallel.run(Stream.of(Owners.State.values())
+                    .<Parallel.Task>map(state -> () -> abandon(trial, state, next, lag))
+                    .toList());
+        }
+        return Owners.State.values().length;
+    }
+
+    private static void abandon(Trial trial, Owners.State state, LockBackend next, LagMeter lag)
+            throws InterruptedException {
+        long begun = System.nanoTime();
+        String name = trial.newName();
+        Duration lease = trial.shortLease();
+        LockBackend gone = trial.connect();
+        Owners.Tag tag = new Owners.Tag(state, "", Instant.now().plus(lease));
+        Claim heir = Claim.of(name, Owners.tagged(Names.newOwner(), tag), lease);
+        tryAcquire(gone, name, lease)
+                .flatMap(held -> gone.adopt(held, heir))
+                .ifPresent(adopted -> gone.renew(List.of(adopted)));
+        gone.close();
+
+        // A quarantine may begin only when an acquire finds the expired claim.
+        for (int waits = trial.guarantees().quarantines() ? 2 : 1; waits > 0; waits--) {
+            long latest = trial.latestEnd(lease);
+            for (boolean late = false; !late; trial.pause(0.05)) {
+                late = System.nanoTime() - lag.since(begun) - latest >= 0;
+                Optional<Grant> grant = tryAcquire(next, name, lease);
+                if (grant.isPresent()) {
+                    next.release(grant.get().claim());
+                    return;
+                }
+            }
+        }
+        throw new AssertionError("the claim of " + heir.owner() + " (" + state
+                + ") did not expire after an adopt, a renewal and the close of its client");
+    }
 
     /** A renewal arrives before the lease ends, an acquire arrives after that, and both wait in the store. */
     public static int blockedRenewal(Trial trial) throws Exception {

@@ -42,7 +42,8 @@ public final class MarkTrials {
         int racing = trial.timeouts();
         for (int calls = 0; trial.timeouts() < 2 * racing; calls++) {
             require(calls < 20 * rounds, racing + " simultaneous advances threw, where they should have been refused");
-            read(trial, backends.get(0), name);
+            // A write, because a store's reads may never time out.
+            backends.get(0).advance(trial.claim(name), rounds + calls, rounds + calls + 1);
         }
         return rounds;
     }
