@@ -453,8 +453,8 @@ final class ServerConnection implements Transport {
                 text = text.substring(0, at);
             }
         }
-        // Only the script's digest starts the location. In "ACL failure in script: ", the cause follows.
-        text = text.replaceFirst("(?s) script: \\p{XDigit}{40}.*", "");
+        // Cuts only the script's location. In "ACL failure in script: ", the cause follows.
+        text = text.replaceFirst("(?s) script: (\\p{XDigit}{40}|on @).*", "");
         return text.length() > 300 ? text.substring(0, 300) + "..." : text;
     }
 }

@@ -66,8 +66,10 @@ class ServerConnectionTest {
                 "ERR ACL failure in script: No permissions to access a key"
             })
     void aMissingRightInAScriptIsPermanentAndKeepsItsCause(String error) {
-        String reason = ServerConnection.reason(new RedisException(
-                error + " script: " + "0a".repeat(20) + ", on @user_script:1.. channel: [id: 0x1] command: (EVALSHA)"));
-        assertThat(reason).isEqualTo(error).matches(Failures::isPermanent);
+        for (String digest : List.of("0a".repeat(20) + ", ", "")) {
+            String reason = ServerConnection.reason(new RedisException(
+                    error + " script: " + digest + "on @user_script:1.. channel: [id: 0x1] command: (EVALSHA)"));
+            assertThat(reason).isEqualTo(error).matches(Failures::isPermanent);
+        }
     }
 }
