@@ -193,9 +193,13 @@ class EtcdFaultTest {
         }
     }
 
-    /** Returns the remaining seconds of a key's lease, as this member reports them. */
+    /** Returns the remaining seconds of a key's lease, as this member reports them; 0 if the key is gone. */
     private static long left(EtcdServer member, String key) {
-        String lease = field(member.ctl("get", key, "-w", "fields"), "Lease");
+        String found = member.ctl("get", key, "-w", "fields");
+        if (field(found, "Count").equals("0")) {
+            return 0;
+        }
+        String lease = field(found, "Lease");
         String told = member.ctl("lease", "timetolive", Long.toHexString(Long.parseLong(lease)), "-w", "fields");
         return Long.parseLong(field(told, "TTL"));
     }
