@@ -40,7 +40,7 @@ class InterruptedWorkersTest {
     }
 
     private static LockClient connect(String uri) {
-        return LockClient.connect(uri, Map.of("lease", "40s", "call-timeout", "10s"));
+        return LockClient.connect(uri, Map.of("call-timeout", "7s"));
     }
 
     /** Interrupts every second worker. The store is paused, so each is still in its call when the client closes. */
