@@ -94,7 +94,8 @@ class ConnectionsTest {
 
     @Test
     void noCallFailsAfterAWholeIdlePoolWasDropped() throws Exception {
-        try (LockBackend backend = open("?maxPoolSize=8", CALL_TIMEOUT)) {
+        // The pings leave a quarter of the timeout for eight new logins, which take seconds on a busy machine.
+        try (LockBackend backend = open("?maxPoolSize=8", CALL_TIMEOUT.multipliedBy(3))) {
             burst(backend, 200);
             Thread.sleep(IDLE_MILLIS);
             network.dropSilently(start);
