@@ -9,13 +9,16 @@ import java.net.Socket;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.function.IntToLongFunction;
 
 /**
  * A loopback TCP proxy that adds latency in both directions. Data that is sent back to back arrives back to back, as on
@@ -24,15 +27,22 @@ import java.util.concurrent.TimeUnit;
 final class DelayProxy implements AutoCloseable {
     private final ServerSocket listener;
     private final int serverPort;
-    private final long delayNanos;
+    private final IntToLongFunction requestDelay;
+    private final IntToLongFunction responseDelay;
     private final Set<Socket> sockets = ConcurrentHashMap.newKeySet();
 
     /** A single thread keeps the data in order. */
     private final ScheduledExecutorService delivery = Executors.newSingleThreadScheduledExecutor(DelayProxy::daemon);
 
     DelayProxy(int serverPort, Duration delay) {
+        this(serverPort, length -> delay.toNanos(), length -> delay.toNanos());
+    }
+
+    /** The functions get the length of a piece of data, and return its delay in nanoseconds. */
+    DelayProxy(int serverPort, IntToLongFunction requestDelay, IntToLongFunction responseDelay) {
         this.serverPort = serverPort;
-        delayNanos = delay.toNanos();
+        this.requestDelay = requestDelay;
+        this.responseDelay = responseDelay;
         try {
             listener = new ServerSocket(0, 200, InetAddress.getLoopbackAddress());
         } catch (IOException e) {
@@ -64,27 +74,30 @@ final class DelayProxy implements AutoCloseable {
             sockets.add(socket);
             socket.setTcpNoDelay(true);
         }
-        daemon(() -> forward(client, server)).start();
-        daemon(() -> forward(server, client)).start();
+        daemon(() -> forward(client, server, requestDelay)).start();
+        daemon(() -> forward(server, client, responseDelay)).start();
     }
 
-    private void forward(Socket from, Socket to) {
+    private void forward(Socket from, Socket to, IntToLongFunction delay) {
+        Queue<Runnable> pending = new ConcurrentLinkedQueue<>();
         byte[] buffer = new byte[1 << 16];
         try {
             InputStream in = from.getInputStream();
             for (int length = in.read(buffer); length >= 0; length = in.read(buffer)) {
                 byte[] data = Arrays.copyOf(buffer, length);
-                later(() -> write(to, data));
+                later(pending, () -> write(to, data), delay.applyAsLong(length));
             }
         } catch (IOException e) {
             close(from);
         }
-        later(() -> close(to));
+        later(pending, () -> close(to), delay.applyAsLong(0));
     }
 
-    private void later(Runnable task) {
+    /** The queue keeps the order of one connection's data when the delays differ. */
+    private void later(Queue<Runnable> pending, Runnable task, long delayNanos) {
+        pending.add(task);
         try {
-            Future<?> unused = delivery.schedule(task, delayNanos, TimeUnit.NANOSECONDS);
+            Future<?> unused = delivery.schedule(() -> pending.remove().run(), delayNanos, TimeUnit.NANOSECONDS);
         } catch (RejectedExecutionException closed) {
             sockets.forEach(this::close);
         }

@@ -66,28 +66,34 @@ final class Libraries {
     }
 
     static Session mortise(String uri, Map<String, String> options) {
-        LockClient client = connect(uri, options);
-        return name -> new LockHandle() {
-            private @Nullable Lease lease;
+        return new Mortise(connect(uri, options));
+    }
 
-            @Override
-            public void acquire() throws InterruptedException {
-                lease = client.lock(name).acquire();
-            }
+    record Mortise(LockClient client) implements Session {
+        @Override
+        public LockHandle handle(String name) {
+            return new LockHandle() {
+                private @Nullable Lease lease;
 
-            @Override
-            public void release() {
-                // Unlike close(), this reports a failure, as the peers do.
-                if (!Objects.requireNonNull(lease).release()) {
-                    throw new IllegalStateException("the lock was lost before its release");
+                @Override
+                public void acquire() throws InterruptedException {
+                    lease = client.lock(name).acquire();
                 }
-            }
 
-            @Override
-            public boolean verify() {
-                return Objects.requireNonNull(lease).isHeld() && lease.release();
-            }
-        };
+                @Override
+                public void release() {
+                    // Unlike close(), this reports a failure, as the peers do.
+                    if (!Objects.requireNonNull(lease).release()) {
+                        throw new IllegalStateException("the lock was lost before its release");
+                    }
+                }
+
+                @Override
+                public boolean verify() {
+                    return Objects.requireNonNull(lease).isHeld() && lease.release();
+                }
+            };
+        }
     }
 
     /** The event loops of lean clients. */

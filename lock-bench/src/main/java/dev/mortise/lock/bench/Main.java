@@ -24,7 +24,7 @@ import picocli.CommandLine.Option;
             "Prints each store's results when that store is done. Progress goes to standard error. The exit status is 1"
                     + " if a peer failed."
         },
-        subcommands = Endurance.class,
+        subcommands = {Endurance.class, Overload.class},
         sortOptions = false,
         mixinStandardHelpOptions = true)
 final class Main implements Callable<Integer> {

@@ -41,6 +41,19 @@ final class MainTest {
         assertThat(folder).isEmptyDirectory();
     }
 
+    /** A few seconds give no steady rate, so only the course of the run is checked. */
+    @ParameterizedTest
+    @ValueSource(strings = {"--quota=10", "--relay=200 --calls=threads", "--quota=10 --calls=peer"})
+    void an_overload_run(String options, @TempDir Path folder) throws Exception {
+        Process process = start(folder, ("overload redis --seconds 2 " + options).split(" ", -1));
+        String out = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+        process.waitFor();
+        assertThat(out)
+                .containsPattern("capacity: [1-9]")
+                .contains("at 5 times: ", "normal within", "lost locks: 0 of 48", "overlaps: 0 in");
+        assertThat(folder).isEmptyDirectory();
+    }
+
     /** Ctrl-C in the middle ends the servers and the processes, and removes their folders. */
     @Test
     void interrupted(@TempDir Path folder) throws Exception {
