@@ -5,33 +5,71 @@ import java.util.concurrent.Semaphore;
 import java.util.function.BooleanSupplier;
 
 /**
- * Limits the acquires that one client has in flight. Further acquires wait here,
- * in order. At the servers they would delay every response, until requests time out and their retries add to the load.
- * Thread-safe.
+ * Limits the acquires that one client has in flight. Further acquires wait here, in order. At the servers they would
+ * delay every response, until requests time out and their retries add to the load. The limit falls by one after a slow
+ * request, and rises by one after a quick response. Thread-safe.
  */
 public final class AcquireLimit {
+    /** The limit at first, and its maximum. */
     public static final int AT_ONCE = 128;
 
+    /** The usual minimum of the limit. */
+    public static final int LEAST = 16;
+
     private final Turnstile turnstile = new Turnstile(new Semaphore(AT_ONCE));
-    private final long reserve;
+    private final ResponseTime recent = new ResponseTime();
+    private final long callTimeoutNanos;
+    private final long slowNanos;
+    private final int least;
     private final BooleanSupplier closed;
 
+    /** Guarded by this. */
+    private int limit = AT_ONCE;
+
+    /** A request is slow beyond a third of the call timeout. */
     public AcquireLimit(Duration callTimeout, BooleanSupplier closed) {
-        reserve = Nanos.of(callTimeout) / 4;
+        this(callTimeout, Nanos.of(callTimeout) / 3, LEAST, closed);
+    }
+
+    /** A request is slow beyond {@code slowNanos}, and quick below three quarters of that. */
+    public AcquireLimit(Duration callTimeout, long slowNanos, int least, BooleanSupplier closed) {
+        callTimeoutNanos = Nanos.of(callTimeout);
+        this.slowNanos = slowNanos;
+        this.least = least;
         this.closed = closed;
     }
 
-    /** Fails while a quarter of the call timeout is left for the request. After success, call {@link #leave}. */
-    public void enter(Deadline call) throws StoreFailure, InterruptedException {
-        if (!turnstile.enter(call.plus(-reserve), closed)) {
-            throw closed.getAsBoolean()
-                    ? StoreFailure.closed()
-                    : StoreFailure.unavailable(
-                            "timed out behind this client's other acquires", "look for slow servers", Effect.NONE);
+    /**
+     * Fails unless a quarter of the call timeout is left for the request, or the {@linkplain ResponseTime#reserve
+     * reserve} if that is more. After success, pass the result to {@link #leave}.
+     */
+    public long enter(Deadline call) throws StoreFailure, InterruptedException {
+        if (turnstile.enter(call.plus(-callTimeoutNanos / 4), closed)) {
+            if (call.left() >= recent.reserve(callTimeoutNanos)) {
+                return System.nanoTime();
+            }
+            turnstile.leave();
         }
+        throw closed.getAsBoolean()
+                ? StoreFailure.closed()
+                : StoreFailure.unavailable(
+                        "timed out behind this client's other acquires", "look for slow servers", Effect.NONE);
     }
 
-    public void leave() {
+    /** @param answered false after a failure, which is no sign of spare capacity, however early it came */
+    public synchronized void leave(long entered, boolean answered) {
+        long took = System.nanoTime() - entered;
+        if (answered || took > recent.nanos()) {
+            recent.add(took);
+        }
+        if (took > slowNanos && limit > least) {
+            limit--;
+            return;
+        }
+        if (answered && took < slowNanos / 4 * 3 && limit < AT_ONCE) {
+            limit++;
+            turnstile.leave();
+        }
         turnstile.leave();
     }
 }

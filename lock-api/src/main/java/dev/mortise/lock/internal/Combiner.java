@@ -26,6 +26,9 @@ public final class Combiner<Q, R> implements AutoCloseable {
     /** A batch must fit in the socket buffers, so that a server that stops reading cannot block its sender. */
     public static final int BATCH_BYTES = 32 * 1024;
 
+    /** How far timeouts can shrink the batches of acquires. */
+    private static final int LEAST_CALLS = 8;
+
     public interface Sender<Q, R> {
         /**
          * Returns a result for each request, in their order. An empty result means that the request had no effect, and
@@ -46,17 +49,37 @@ public final class Combiner<Q, R> implements AutoCloseable {
     /** A call with less time left joins no batch, because the earliest deadline in a batch applies to all its calls. */
     private final long leastNanos;
 
+    private final long callTimeoutNanos;
+    private final boolean ofAcquires;
+    private final ResponseTime recent = new ResponseTime();
+
     private final AtomicInteger inProgress = new AtomicInteger();
 
     // Guarded by this.
     private final Queue<Call> queue = new ArrayDeque<>();
     private int unusedSenders;
+    private int mostCalls = Integer.MAX_VALUE;
 
     /** Keeps at most {@code senders} batches in flight. */
     public Combiner(String threadName, int senders, Duration callTimeout, Sender<Q, R> sender) {
+        this(threadName, senders, callTimeout, sender, /* ofAcquires= */ false);
+    }
+
+    /**
+     * Also adapts to a slow store. A call must have the {@linkplain ResponseTime#reserve reserve} left to join a batch, and
+     * batches shrink after a timeout.
+     */
+    public static <Q, R> Combiner<Q, R> ofAcquires(
+            String threadName, int senders, Duration callTimeout, Sender<Q, R> sender) {
+        return new Combiner<>(threadName, senders, callTimeout, sender, /* ofAcquires= */ true);
+    }
+
+    private Combiner(String threadName, int senders, Duration callTimeout, Sender<Q, R> sender, boolean ofAcquires) {
         this.sender = sender;
+        this.ofAcquires = ofAcquires;
+        callTimeoutNanos = Nanos.of(callTimeout);
         threads = Threads.cachedPool(threadName);
-        leastNanos = Nanos.of(callTimeout) / 4;
+        leastNanos = callTimeoutNanos / 4;
         unusedSenders = senders;
     }
 
@@ -121,9 +144,10 @@ public final class Combiner<Q, R> implements AutoCloseable {
     /** Returns an empty list, and retires the sender, if no call is queued. */
     private synchronized List<Call> nextBatch() {
         List<Call> batch = new ArrayList<>();
-        for (int bytes = 0; bytes < BATCH_BYTES && !queue.isEmpty(); ) {
+        long needed = Math.max(leastNanos, recent.reserve(callTimeoutNanos));
+        for (int bytes = 0; bytes < BATCH_BYTES && batch.size() < mostCalls && !queue.isEmpty(); ) {
             Call call = queue.remove();
-            if (call.deadline.left() > leastNanos && call.take()) {
+            if (call.deadline.left() > needed && call.take()) {
                 batch.add(call);
                 bytes += call.bytes;
             }
@@ -142,6 +166,8 @@ public final class Combiner<Q, R> implements AutoCloseable {
                 requests.add(call.request);
                 left = Math.min(left, call.deadline.left());
             }
+            long sent = System.nanoTime();
+            boolean answered = false;
             try {
                 // The batch ends first, so that its callers get the cause of a timeout.
                 List<Optional<R>> results =
@@ -149,13 +175,33 @@ public final class Combiner<Q, R> implements AutoCloseable {
                 for (int i = 0; i < batch.size(); i++) {
                     batch.get(i).result = results.get(i);
                 }
+                answered = true;
             } catch (Throwable e) {
                 StoreFailure failure = e instanceof StoreFailure known
                         ? known
                         : new StoreFailure("a batch of calls failed", "see this exception's cause", Effect.POSSIBLE, e);
                 batch.forEach(call -> call.failure = failure);
             }
+            if (ofAcquires) {
+                adapt(batch.size(), System.nanoTime() - sent, answered);
+            }
             batch.forEach(call -> call.done.countDown());
+        }
+    }
+
+    /**
+     * Halves the batches after one that timed out, or took longer than any reserve. Merely slow batches keep their size,
+     * because on a distant store a smaller batch would take just as long.
+     */
+    private synchronized void adapt(int calls, long took, boolean answered) {
+        boolean timedOut = !answered && took > leastNanos / 2;
+        if (answered || timedOut) {
+            recent.add(timedOut ? 2 * took : took); // The response would have come later than the timeout.
+        }
+        if ((timedOut || took > callTimeoutNanos / 2) && calls > LEAST_CALLS) {
+            mostCalls = Math.min(mostCalls, Math.max(LEAST_CALLS, calls / 2));
+        } else if (answered && took < leastNanos && mostCalls < Integer.MAX_VALUE) {
+            mostCalls++;
         }
     }
 

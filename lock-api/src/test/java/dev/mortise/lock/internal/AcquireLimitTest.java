@@ -3,11 +3,14 @@ package dev.mortise.lock.internal;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.mortise.lock.TestAccess;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Every test begins at the limit. */
 @Timeout(60)
@@ -35,7 +38,7 @@ class AcquireLimitTest {
 
     @Test
     void interruptTakesNoPermit() throws Exception {
-        limit.leave();
+        limit.leave(System.nanoTime(), true);
         Thread.currentThread().interrupt();
         assertThatThrownBy(() -> limit.enter(Deadline.after(TIMEOUT))).isInstanceOf(InterruptedException.class);
         limit.enter(Deadline.after(TIMEOUT));
@@ -45,5 +48,64 @@ class AcquireLimitTest {
     void closeEndsTheWait() {
         closed.set(true);
         assertThatThrownBy(() -> limit.enter(Deadline.after(TIMEOUT))).hasMessageContaining("closed");
+    }
+
+    private void end(int requests, Duration took, boolean answered) {
+        for (int i = 0; i < requests; i++) {
+            limit.leave(System.nanoTime() - took.toNanos(), answered);
+        }
+    }
+
+    private int takeAll() throws InterruptedException {
+        Turnstile turnstile = TestAccess.field(limit, "turnstile");
+        int taken = 0;
+        while (turnstile.isOpen()) {
+            try {
+                limit.enter(Deadline.after(TIMEOUT));
+            } catch (StoreFailure e) {
+                throw new AssertionError(e);
+            }
+            taken++;
+        }
+        return taken;
+    }
+
+    @ParameterizedTest
+    @CsvSource({"79, 128", "81, 16"})
+    void requestsBeyondAThirdOfTheTimeoutLowerTheLimit(long minutes, int expected) throws Exception {
+        end(AcquireLimit.AT_ONCE, Duration.ofMinutes(minutes), true);
+        assertThat(takeAll()).isEqualTo(expected);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"59, true, 32", "61, true, 16", "1, false, 16"})
+    void onlyResponsesWithinAQuarterOfTheTimeoutRaiseTheLimit(long minutes, boolean answered, int expected)
+            throws Exception {
+        end(AcquireLimit.AT_ONCE, TIMEOUT, false);
+        end(takeAll(), Duration.ofMinutes(minutes), answered);
+        assertThat(takeAll()).isEqualTo(expected);
+    }
+
+    @Test
+    void theLimitReturnsToItsMaximumAndNoFurther() throws Exception {
+        end(AcquireLimit.AT_ONCE, TIMEOUT, false);
+        for (int round = 0; round < 5; round++) {
+            end(takeAll(), Duration.ZERO, true);
+        }
+        assertThat(takeAll()).isEqualTo(AcquireLimit.AT_ONCE);
+    }
+
+    @Test
+    void aCallNeedsMoreTimeLeftOnlyWhileRequestsAreSlow() throws Exception {
+        Duration left = Duration.ofMinutes(90);
+        end(AcquireLimit.AT_ONCE, Duration.ofHours(2), true);
+        assertThatThrownBy(() -> limit.enter(Deadline.after(left)))
+                .isInstanceOfSatisfying(
+                        StoreFailure.class,
+                        e -> assertThat(e.mayHaveTakenEffect()).isFalse());
+        assertThat(takeAll()).isEqualTo(AcquireLimit.LEAST);
+
+        end(AcquireLimit.LEAST, Duration.ZERO, true);
+        limit.enter(Deadline.after(left));
     }
 }

@@ -127,11 +127,14 @@ final class Acquisition {
     /** The limit covers only the join, so that waiters in the store's queue do not hold up other names. */
     private @Nullable QueueView join(QueueEntry entry, Deadline patience, Deadline whole)
             throws StoreFailure, InterruptedException {
-        joins.enter(settings.step(whole));
+        long entered = joins.enter(settings.step(whole));
+        boolean answered = false;
         try {
-            return entry.enter(patience.isOver(), settings.step(whole));
+            QueueView view = entry.enter(patience.isOver(), settings.step(whole));
+            answered = true;
+            return view;
         } finally {
-            joins.leave();
+            joins.leave(entered, answered);
         }
     }
 

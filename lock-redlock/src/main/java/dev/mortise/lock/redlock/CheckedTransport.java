@@ -90,6 +90,11 @@ final class CheckedTransport implements Transport {
     }
 
     @Override
+    public boolean isSlow() {
+        return transport.isSlow();
+    }
+
+    @Override
     public void distrust(String why) {
         transport.distrust(why);
     }

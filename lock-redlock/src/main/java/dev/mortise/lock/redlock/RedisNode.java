@@ -60,6 +60,11 @@ final class RedisNode implements Node {
     }
 
     @Override
+    public boolean isSlow() {
+        return transport.isSlow();
+    }
+
+    @Override
     public CompletableFuture<Vote> propose(Proposal p) {
         proposing.put(p.owner(), true);
         CompletableFuture<Vote> vote = call(

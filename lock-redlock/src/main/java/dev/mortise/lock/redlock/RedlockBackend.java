@@ -84,7 +84,9 @@ final class RedlockBackend implements LockBackend {
         this.versions = Set.copyOf(versions);
         this.protocol = protocol;
         this.context = context;
-        acquires = new AcquireLimit(context.callTimeout(), () -> closed);
+        // A grant counts only within an attempt, which is usually a third of the call timeout.
+        long slowNanos = nodeTimeout(context, protocol.terms().attemptMillis());
+        acquires = new AcquireLimit(context.callTimeout(), slowNanos, AcquireLimit.LEAST / 2, () -> closed);
         this.longestMillis = protocol.terms().longestMillis();
         this.guarantees = guarantees(Duration.ofMillis(longestMillis));
         this.onClose = onClose;
@@ -153,29 +155,42 @@ final class RedlockBackend implements LockBackend {
             throw new InterruptedException();
         }
         Resends resends = new Resends(context, protocol.terms());
+        long entered;
         try {
-            acquires.enter(resends.limit());
+            entered = acquires.enter(resends.limit());
         } catch (StoreFailure e) {
             throw e.toException(store, tried);
         }
+        long start = context.nanoTime();
+        Acquisition last = null;
+        Outcome outcome = null;
         try {
             requireOpen(tried);
-            return acquire(tried, claim, leaseMillis, resends);
+            while (outcome == null) {
+                // A repeated attempt finds the keys of an earlier one, and gets the same token.
+                last = protocol.acquire(
+                        claim.name(),
+                        claim.owner(),
+                        leaseMillis,
+                        resends.limit().left() / 2);
+                try {
+                    outcome = outcomeOf(last, tried, claim, resends.limit());
+                } catch (LockStoreException e) {
+                    resends.retryOrThrow(e, closed);
+                }
+            }
         } finally {
-            acquires.leave();
-        }
-    }
-
-    private Attempt acquire(String tried, Claim claim, long leaseMillis, Resends resends) throws InterruptedException {
-        long start = context.nanoTime();
-        Outcome outcome = null;
-        while (outcome == null) {
-            try {
-                outcome = attempt(tried, claim, leaseMillis, resends.limit());
-            } catch (LockStoreException e) {
-                resends.retryOrThrow(e, closed);
+            if (outcome == null && last != null) {
+                // The proposals of a failed call still wait at the servers, so they keep its permit.
+                last.afterResponses(() -> acquires.leave(entered, /* answered= */ false));
+            } else {
+                acquires.leave(entered, outcome != null);
             }
         }
+        return toAttempt(outcome, claim, leaseMillis, start);
+    }
+
+    private Attempt toAttempt(Outcome outcome, Claim claim, long leaseMillis, long start) {
         // Refusals count too, so that waiters poll less often when they overload the servers.
         long before = roundTrip;
         roundTrip = before + (Math.min(context.nanoTime() - start, nanos(LONGEST_PAUSE)) - before) / 8;
@@ -186,9 +201,8 @@ final class RedlockBackend implements LockBackend {
         return rest < 0 ? Attempt.held(pause()) : Attempt.held(pause(), Duration.ofMillis(rest));
     }
 
-    /** A repeated attempt finds the keys of an earlier one, and gets the same token. */
-    private Outcome attempt(String tried, Claim claim, long leaseMillis, Deadline limit) throws InterruptedException {
-        Acquisition acquisition = protocol.acquire(claim.name(), claim.owner(), leaseMillis, limit.left() / 2);
+    private Outcome outcomeOf(Acquisition acquisition, String tried, Claim claim, Deadline limit)
+            throws InterruptedException {
         try {
             return acquisition.outcome().get(limit.left(), TimeUnit.NANOSECONDS);
         } catch (InterruptedException e) {

@@ -2,6 +2,8 @@ package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Effect;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.ResponseTime;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.TlsFailures;
 import dev.mortise.lock.redlock.internal.protocol.Failures;
@@ -35,8 +37,8 @@ import org.redisson.client.protocol.decoder.ObjectListReplayDecoder;
  * One pipelined connection to one server. Requests keep their order, and none is sent twice. It bypasses Redisson's
  * pools, which would use any of many connections, retry commands, and keep threads.
  *
- * <p>If a request gets no response within the node timeout, the connection is closed, all its pending requests fail,
- * and later responses are ignored. A new connection is opened at once; if that fails, further ones are opened on
+ * <p>If requests are pending and no response arrives within the node timeout, or four of them on a slow server, the
+ * connection is closed. All its pending requests fail, and later responses are ignored. A new connection is opened at once; if that fails, further ones are opened on
  * demand, with a backoff. A request waits for a connection that is being opened. If the connection cannot be opened,
  * the request has had no effect.
  */
@@ -55,12 +57,18 @@ final class ServerConnection implements Transport {
     /** The least time allowed for the first connection, because the JVM may have to load a thousand classes. */
     private static final long FIRST_CONNECTION_NANOS = TimeUnit.SECONDS.toNanos(5);
 
+    /** For how many node timeouts a server that has been slow may be silent. */
+    private static final int SLOW_TIMEOUTS = 4;
+
     private final String name;
     private final RedisClientConfig config;
     private final @Nullable Supplier<String> password;
     private final @Nullable TlsFailures tls;
     private final Timer timer;
     private final long timeout;
+
+    private final ResponseTime recent = new ResponseTime();
+    private volatile long lastResponse = System.nanoTime();
 
     private final Object lock = new Object();
 
@@ -149,6 +157,16 @@ final class ServerConnection implements Transport {
             this.command = command;
             this.words = words;
         }
+    }
+
+    @Override
+    public boolean isSlow() {
+        return recent.nanos() > timeout / 2 && System.nanoTime() - lastResponse < SLOW_TIMEOUTS * timeout;
+    }
+
+    private void responded(long sent) {
+        lastResponse = System.nanoTime();
+        recent.add(lastResponse - sent);
     }
 
     @Override
@@ -242,6 +260,7 @@ final class ServerConnection implements Transport {
                         created.end("the connection broke");
                         broken.completeExceptionally(new RequestFailure("the connection broke", Effect.NONE));
                     });
+                    long pinged = System.nanoTime();
                     CompletableFuture<?> ping = connection
                             .async(nanos / 1_000_000, StringCodec.INSTANCE, RedisCommands.PING)
                             .toCompletableFuture();
@@ -250,6 +269,9 @@ final class ServerConnection implements Transport {
                         if (error != null && !NO_PING.matcher(reason(error)).find()) {
                             created.end(reason(error));
                             throw new CompletionException(error);
+                        }
+                        if (connected) { // The first response also waits for this JVM to load classes.
+                            responded(pinged);
                         }
                         return created;
                     });
@@ -338,6 +360,7 @@ final class ServerConnection implements Transport {
             CompletableFuture<List<Object>> unused = response.whenComplete((list, error) -> {
                 waiting.remove(call);
                 if (list != null) {
+                    responded(call.since);
                     call.complete(list);
                 } else if (error instanceof RedisNoScriptException) {
                     call.completeExceptionally(new NoScript());
@@ -389,11 +412,12 @@ final class ServerConnection implements Transport {
             watched.set(false);
             Waiting oldest = waiting.peek();
             if (oldest != null) {
-                long age = System.nanoTime() - oldest.since;
-                if (age >= timeout) {
-                    end("no answer within " + timeout / 1_000_000 + " ms");
+                long silence = System.nanoTime() - Nanos.later(oldest.since, lastResponse);
+                long limit = isSlow() ? SLOW_TIMEOUTS * timeout : timeout;
+                if (silence >= limit) {
+                    end("no answer within " + limit / 1_000_000 + " ms");
                 } else {
-                    watch(timeout - age);
+                    watch(Math.min(timeout, limit - silence));
                 }
             }
         }

@@ -19,6 +19,11 @@ interface Transport {
      */
     CompletableFuture<List<Object>> run(Script script, boolean whole, List<String> keys, List<String> arguments);
 
+    /** See {@link dev.mortise.lock.redlock.internal.protocol.Node#isSlow}. */
+    default boolean isSlow() {
+        return false;
+    }
+
     /**
      * Drops the connection, if possible, because it delivered the response to another request and cannot be trusted.
      */

@@ -14,6 +14,7 @@ import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -125,6 +126,38 @@ class CostTest {
         for (FutureTask<Hold> call : calls) {
             assertThat(holds.release(a, call.get())).isTrue();
         }
+    }
+
+    @Test
+    void anInterruptedAcquireKeepsItsPermitUntilAMajorityHasResponded() throws Exception {
+        LockBackend a = five.client(PATIENT);
+        holds.release(a, holds.sure(a, "warm", LEASE));
+        settle();
+        five.resetCalls();
+        List<RedisServer> majority = five.servers.subList(1, 5);
+        majority.forEach(server -> server.signal("STOP"));
+        FutureTask<Hold> later = new FutureTask<>(() -> holds.sure(a, "later", LEASE));
+        try {
+            List<Thread> threads = new ArrayList<>();
+            for (int i = 0; i < AcquireLimit.AT_ONCE; i++) {
+                String name = "crowd-" + i;
+                threads.add(new Thread(new FutureTask<>(() -> holds.sure(a, name, LEASE))));
+                threads.get(i).start();
+            }
+            await().untilAsserted(() ->
+                    assertThat(five.servers.get(0).calls()).containsEntry("evalsha", (long) AcquireLimit.AT_ONCE));
+            threads.forEach(Thread::interrupt);
+            for (Thread thread : threads) {
+                thread.join();
+            }
+            Thread caller = new Thread(later);
+            caller.start();
+            await().until(() -> caller.getState() == Thread.State.TIMED_WAITING
+                    && Arrays.toString(caller.getStackTrace()).contains("AcquireLimit.enter"));
+        } finally {
+            majority.forEach(server -> server.signal("CONT"));
+        }
+        assertThat(holds.release(a, later.get())).isTrue();
     }
 
     /** A client whose clock is behind the others' tokens needs a second round only once, and then keeps up. */

@@ -72,4 +72,34 @@ class ServerConnectionTest {
             assertThat(reason).isEqualTo(error).matches(Failures::isPermanent);
         }
     }
+
+    /** The last response takes longer than the node timeout, but no gap between responses does. */
+    @Test
+    void keepsAConnectionWhileResponsesKeepComing() throws Exception {
+        Duration timeout = Duration.ofSeconds(2);
+        try (ServerSocket server = new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
+                Connections connector = new Connections()) {
+            server.setSoTimeout(60_000);
+            ServerConnection connection =
+                    connector.connection("127.0.0.1", server.getLocalPort(), null, null, null, 0, timeout.toNanos());
+            List<CompletableFuture<List<Object>>> calls =
+                    Stream.generate(() -> call(connection)).limit(15).toList();
+            try (Socket socket = server.accept()) {
+                socket.getInputStream().readNBytes("*1\r\n$4\r\nPING\r\n".length());
+                socket.getOutputStream().write("+PONG\r\n".getBytes(StandardCharsets.US_ASCII));
+                socket.getInputStream().readNBytes(1);
+                for (CompletableFuture<List<Object>> call : calls) {
+                    await().during(timeout.dividedBy(10)).until(() -> !call.isDone());
+                    socket.getOutputStream().write("*1\r\n:1\r\n".getBytes(StandardCharsets.US_ASCII));
+                    assertThat(call.get()).containsExactly(1L);
+                }
+                assertThat(connection.isSlow()).isTrue();
+
+                CompletableFuture<List<Object>> unanswered = call(connection);
+                await().atMost(Duration.ofSeconds(60)).until(unanswered::isCompletedExceptionally);
+                assertThat(connection.isSlow()).isFalse();
+            }
+            connection.close();
+        }
+    }
 }

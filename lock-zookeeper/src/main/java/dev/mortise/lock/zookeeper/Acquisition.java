@@ -86,13 +86,20 @@ final class Acquisition {
         }
     }
 
-    /** The limit covers only the join, so that waiters in the store's queue do not hold up other names. */
+    /**
+     * The limit covers only the join, so that waiters in the store's queue do not hold up other names. A request that has
+     * timed out still waits at the server, so it keeps its permit until the response or the connection's end.
+     */
     private boolean join(QueueEntry entry, Deadline until) throws StoreFailure, InterruptedException {
-        joins.enter(until);
+        long entered = joins.enter(until);
+        boolean answered = false;
         try {
-            return entry.join(until);
+            boolean joined = entry.join(until);
+            answered = true;
+            return joined;
         } finally {
-            joins.leave();
+            boolean succeeded = answered;
+            entry.afterLastResponse(() -> joins.leave(entered, succeeded));
         }
     }
 }

@@ -22,6 +22,8 @@ final class QueueEntry {
     /** The send time of the request that last showed the node alive. A grant counts from no later than this. */
     private long sent;
 
+    private CompletableFuture<?> lastRequest = CompletableFuture.completedFuture(null);
+
     private final Settings settings;
     private final Sessions sessions;
     private final Containers containers;
@@ -52,6 +54,17 @@ final class QueueEntry {
         return queue;
     }
 
+    /** Runs the action when the request that {@link #join} last waited for has ended, which may be now. */
+    void afterLastResponse(Runnable action) {
+        CompletableFuture<?> unused = lastRequest.whenComplete((reply, failure) -> action.run());
+    }
+
+    private Reply await(Session session, CompletableFuture<Reply> request, Deadline until)
+            throws StoreFailure, InterruptedException {
+        lastRequest = request;
+        return sessions.awaitReply(session, request, until);
+    }
+
     boolean join(Deadline until) throws StoreFailure, InterruptedException {
         Session session = sessions.sessionFor(leaseNanos, state.pathBytes(), until);
         CompletableFuture<Reply> create;
@@ -65,14 +78,14 @@ final class QueueEntry {
                 create = session.createWithContainer(state.container(), state.prefix(), state.data());
             }
         }
-        Reply made = sessions.awaitReply(session, create, until);
+        Reply made = await(session, create, until);
         for (int i = 0; made.is(Code.NONODE) || made.is(Code.NODEEXISTS); i++) {
             if (i > 100 || until.isOver()) {
                 throw Failures.ofCode(made.code(), state.container());
             }
             if (made.is(Code.NONODE)) {
                 list = null;
-                made = sessions.awaitReply(
+                made = await(
                         session, session.createWithContainer(state.container(), state.prefix(), state.data()), until);
                 if (made.is(Code.NONODE)) {
                     Reply root = new RootNode(settings.paths(), "").ensure(session, until);
@@ -81,7 +94,7 @@ final class QueueEntry {
             } else {
                 create = session.create(state.prefix(), state.data());
                 list = session.children(state.container());
-                made = sessions.awaitReply(session, create, until);
+                made = await(session, create, until);
             }
         }
         if (made.is(Code.SESSIONEXPIRED)) {
@@ -108,7 +121,7 @@ final class QueueEntry {
             queue = List.of(StoredLayout.last(path));
             return true;
         }
-        Reply children = sessions.awaitReply(session, list, until);
+        Reply children = await(session, list, until);
         if (children.isRetryable()) {
             children = sessions.sendWithRetries(session, () -> session.children(state.container()), until);
         }

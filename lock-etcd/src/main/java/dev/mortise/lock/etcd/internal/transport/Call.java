@@ -25,20 +25,21 @@ public final class Call<R> {
     private record Sent<R>(CompletableFuture<R> response, int connection) {}
 
     private final Transport transport;
-    private final long resendAfter;
+    private final Responses others;
     private final Supplier<CompletableFuture<R>> request;
     private final List<Sent<R>> pending = new ArrayList<>(1);
     private final Semaphore responses = new Semaphore(0);
     private Deadline nextSend = Deadline.after(0);
     private final Backoff backoff = new Backoff(FIRST_PAUSE_NANOS, LONGEST_PAUSE_NANOS);
+    private long sentAt;
     private int failures;
     private @Nullable StoreFailure lastFailure;
     private boolean unanswered;
 
     /** Sends the first attempt. */
-    Call(Transport transport, long resendAfter, Supplier<CompletableFuture<R>> request) {
+    Call(Transport transport, Responses others, Supplier<CompletableFuture<R>> request) {
         this.transport = transport;
-        this.resendAfter = resendAfter;
+        this.others = others;
         this.request = request;
         send();
     }
@@ -68,6 +69,8 @@ public final class Call<R> {
                 } else if (limit.isOver()) {
                     throw Failures.timeout(
                             transport.server(), Effect.possibleIf(unanswered || !pending.isEmpty()), lastFailure);
+                } else if (nextSend.isOver() && lastFailure == null && others.mayFollow(sentAt)) {
+                    nextSend = Deadline.after(others.resendAfter() / 8);
                 } else if (nextSend.isOver()) {
                     pending.forEach(silent -> transport.failOver(silent.connection(), true));
                     send();
@@ -86,10 +89,17 @@ public final class Call<R> {
             return;
         }
         int connection = transport.connection();
+        long now = System.nanoTime();
+        sentAt = now;
         CompletableFuture<R> response = request.get();
         pending.add(new Sent<>(response, connection));
-        Future<?> unused = response.whenComplete((value, failure) -> responses.release());
-        nextSend = Deadline.after(resendAfter);
+        Future<?> unused = response.whenComplete((value, failure) -> {
+            if (failure == null) {
+                others.received(now);
+            }
+            responses.release();
+        });
+        nextSend = Deadline.after(others.resendAfter());
     }
 
     private @Nullable Sent<R> pollDone() {

@@ -230,7 +230,7 @@ public final class JetcdTransport implements Transport {
     @Override
     public Set<String> probe(Deadline limit) throws StoreFailure, InterruptedException {
         // jetcd connects and logs in with its first request.
-        new Call<>(this, resendAfter, () -> txn(anyRead())).await(limit);
+        new Call<>(this, new Responses(resendAfter), () -> txn(anyRead())).await(limit);
         List<CompletableFuture<Boolean>> accepted = Stream.generate(
                         () -> sendOnce(() -> JetcdOps.commit(client.getKVClient(), anyRead()))
                                 .handle((response, failure) -> failure != null

@@ -16,21 +16,21 @@ public final class Requests {
     public static final int BATCH = 100;
 
     private final Transport transport;
-    private final long resendAfter;
+    private final Responses responses;
     private volatile int maxOperations = BATCH;
 
     public Requests(Transport transport, long resendAfter) {
         this.transport = transport;
-        this.resendAfter = resendAfter;
+        responses = new Responses(resendAfter);
     }
 
     public Transport transport() {
         return transport;
     }
 
-    /** The nanoseconds without a response after which a request is resent. */
+    /** The least nanoseconds without a response after which a request is resent. */
     public long resendAfter() {
-        return resendAfter;
+        return responses.resendAfter();
     }
 
     /** How many operations the server accepts in a transaction; at most {@link #BATCH}. */
@@ -59,7 +59,7 @@ public final class Requests {
     }
 
     public Call<Result> txn(TxnRequest request) {
-        return new Call<>(transport, resendAfter, () -> transport.txn(request));
+        return new Call<>(transport, responses, () -> transport.txn(request));
     }
 
     /** A transaction without conditions. */
@@ -72,19 +72,19 @@ public final class Requests {
     }
 
     public Call<Ttl> grant(long seconds) {
-        return new Call<>(transport, resendAfter, () -> transport.grant(seconds));
+        return new Call<>(transport, responses, () -> transport.grant(seconds));
     }
 
     public Call<Ttl> keepAlive(long leaseId) {
-        return new Call<>(transport, resendAfter, () -> transport.keepAlive(leaseId));
+        return new Call<>(transport, responses, () -> transport.keepAlive(leaseId));
     }
 
     public Call<Ttl> timeToLive(long leaseId) {
-        return new Call<>(transport, resendAfter, () -> transport.timeToLive(leaseId));
+        return new Call<>(transport, responses, () -> transport.timeToLive(leaseId));
     }
 
     public Call<List<String>> keysOf(long leaseId) {
-        return new Call<>(transport, resendAfter, () -> transport.keysOf(leaseId));
+        return new Call<>(transport, responses, () -> transport.keysOf(leaseId));
     }
 
     public String shown() {

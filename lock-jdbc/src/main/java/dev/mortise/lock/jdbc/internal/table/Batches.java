@@ -44,7 +44,7 @@ final class Batches {
     Batches(Dialect dialect, TableConnections connections, Duration callTimeout) {
         this.dialect = dialect;
         this.connections = connections;
-        acquires = new Combiner<>(THREADS, connections.batchesAtOnce(), callTimeout, this::acquireAll);
+        acquires = Combiner.ofAcquires(THREADS, connections.batchesAtOnce(), callTimeout, this::acquireAll);
         releases = new Combiner<>(THREADS, connections.batchesAtOnce(), callTimeout, this::releaseAll);
     }
 

@@ -49,9 +49,7 @@ public final class Pipelines implements AutoCloseable {
             bytes += argument.getRaw().length + 8;
         }
         Response response = combiners
-                .computeIfAbsent(
-                        Optional.ofNullable(connections.master(slot)),
-                        master -> new Combiner<>("mortise-redis-batch", SENDERS, context.callTimeout(), this::send))
+                .computeIfAbsent(Optional.ofNullable(connections.master(slot)), master -> newCombiner())
                 .call(
                         new Request(slot, command),
                         bytes,
@@ -64,6 +62,13 @@ public final class Pipelines implements AutoCloseable {
             throw Failures.errorReply(e);
         }
         return response;
+    }
+
+    private Combiner<Request, Response> newCombiner() {
+        String threads = "mortise-redis-batch";
+        return lane == Connections.Lane.ACQUIRES
+                ? Combiner.ofAcquires(threads, SENDERS, context.callTimeout(), this::send)
+                : new Combiner<>(threads, SENDERS, context.callTimeout(), this::send);
     }
 
     private List<Optional<Response>> send(List<Request> requests, Deadline deadline)

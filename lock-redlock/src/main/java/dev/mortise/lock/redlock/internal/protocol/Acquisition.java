@@ -89,6 +89,10 @@ public final class Acquisition {
 
     private final @Nullable Vote[] votes;
     private final @Nullable String[] failures;
+
+    /** The latest proposal to each server. */
+    private final @Nullable CompletableFuture<?>[] requests;
+
     private final boolean[] accepted;
     private final int[] outstanding;
     private boolean done;
@@ -104,6 +108,7 @@ public final class Acquisition {
         withdrawn = leftovers.withdrawnUpTo(owner);
         votes = new Vote[quorum.size()];
         failures = new String[quorum.size()];
+        requests = new CompletableFuture<?>[quorum.size()];
         accepted = new boolean[quorum.size()];
         outstanding = new int[quorum.size()];
         this.name = name;
@@ -121,6 +126,17 @@ public final class Acquisition {
 
     public CompletableFuture<Outcome> outcome() {
         return outcome;
+    }
+
+    /** Runs the work when a majority has no proposal of this attempt pending. */
+    public void afterResponses(Runnable work) {
+        List<CompletableFuture<?>> all = new ArrayList<>();
+        synchronized (this) {
+            for (CompletableFuture<?> request : requests) {
+                all.add(request == null ? CompletableFuture.completedFuture(null) : request);
+            }
+        }
+        quorum.afterMajority(all, work);
     }
 
     private void round(int number, boolean byTheClock) {
@@ -148,12 +164,11 @@ public final class Acquisition {
         synchronized (this) {
             proposal = next;
         }
-        arm(Math.min(quorum.nodeTimeout(), left), () -> timeUp(number));
+        arm(quorum.afterRound(Math.min(quorum.nodeTimeout(), left), () -> timeUp(number)));
         propose(number, next);
     }
 
-    private void arm(long nanos, Runnable work) {
-        Runnable timer = quorum.after(nanos, work);
+    private void arm(Runnable timer) {
         synchronized (this) {
             disarm = timer;
         }
@@ -172,7 +187,11 @@ public final class Acquisition {
                 }
                 outstanding[node]++;
             }
-            quorum.then(quorum.node(node).propose(next), (vote, failure) -> onResponse(number, node, vote, failure));
+            CompletableFuture<Vote> request = quorum.node(node).propose(next);
+            synchronized (this) {
+                requests[node] = request;
+            }
+            quorum.then(request, (vote, failure) -> onResponse(number, node, vote, failure));
         }
         Runnable what = null;
         synchronized (this) {
@@ -346,7 +365,7 @@ public final class Acquisition {
                 // If this request is lost, the next round replaces the key or the final release removes it.
                 CompletableFuture<Boolean> unused = quorum.node(node).release(name, owner, upTo);
             }
-            arm(pause, () -> round(number, true));
+            arm(quorum.after(pause, () -> round(number, true)));
         };
     }
 

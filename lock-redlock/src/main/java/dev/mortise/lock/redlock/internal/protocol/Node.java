@@ -24,6 +24,11 @@ public interface Node {
     /** Returns the server's host and port for messages, without secrets. */
     String name();
 
+    /** Whether responses keep coming, but take more than half the node timeout. */
+    default boolean isSlow() {
+        return false;
+    }
+
     /** Requests a lock with a token that the client proposes: {@code propose.lua}. */
     CompletableFuture<Vote> propose(Proposal proposal);
 

@@ -10,6 +10,7 @@ import java.util.Locale;
 import java.util.StringJoiner;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
@@ -26,6 +27,8 @@ import org.jspecify.annotations.Nullable;
  */
 public final class Quorum {
     public static final long MILLI = 1_000_000;
+
+    private static final int MOST_EXTENSIONS = 3;
 
     private final List<? extends Node> nodes;
     private final int n;
@@ -88,6 +91,30 @@ public final class Quorum {
 
     long nodeTimeout() {
         return nodeTimeout;
+    }
+
+    /**
+     * Like {@link #after}, for the end of a round. While a majority is slow, the round waits for up to three more node
+     * timeouts: the responses are on their way, and a round that gave up would only be sent again.
+     */
+    Runnable afterRound(long nanos, Runnable work) {
+        AtomicBoolean cancelled = new AtomicBoolean();
+        Runnable timer = alarm.after(nanos, () -> endOrExtend(work, cancelled, MOST_EXTENSIONS));
+        return () -> {
+            cancelled.set(true);
+            timer.run();
+        };
+    }
+
+    private void endOrExtend(Runnable work, AtomicBoolean cancelled, int extensions) {
+        if (cancelled.get()) {
+            return;
+        }
+        if (extensions > 0 && nodes.stream().filter(Node::isSlow).count() >= majority) {
+            alarm.after(nodeTimeout, () -> endOrExtend(work, cancelled, extensions - 1));
+        } else {
+            work.run();
+        }
     }
 
     Terms terms() {
@@ -191,7 +218,7 @@ public final class Quorum {
             }
             counting.end(responses, failure);
         };
-        Runnable timer = alarm.after(nodeTimeout, end);
+        Runnable timer = afterRound(nodeTimeout, end);
         for (int i = 0; i < n; i++) {
             if (selected != null && selected[i] == 0) {
                 continue;
@@ -292,6 +319,24 @@ public final class Quorum {
 
     void all(List<CompletableFuture<?>> futures, Runnable then) {
         then(CompletableFuture.allOf(futures.toArray(CompletableFuture[]::new)), (x, failure) -> then.run());
+    }
+
+    /** Runs the work once, when a majority of the requests has ended, or after ten node timeouts. */
+    void afterMajority(List<CompletableFuture<?>> requests, Runnable work) {
+        CompletableFuture<Void> ended = new CompletableFuture<>();
+        AtomicInteger missing = new AtomicInteger(majority);
+        for (CompletableFuture<?> request : requests) {
+            then(request, (response, failure) -> {
+                if (missing.decrementAndGet() == 0) {
+                    ended.complete(null);
+                }
+            });
+        }
+        Runnable timer = alarm.after(10 * nodeTimeout, () -> ended.complete(null));
+        then(ended, (x, never) -> {
+            timer.run();
+            work.run();
+        });
     }
 
     /** Like {@code whenComplete}, but logs an exception from the handler. */
