@@ -3,7 +3,6 @@ package dev.mortise.lock;
 import com.google.errorprone.annotations.CheckReturnValue;
 import dev.mortise.lock.internal.engine.LeaseControl;
 import dev.mortise.lock.spi.Claim;
-import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.concurrent.CompletionStage;
@@ -120,12 +119,10 @@ public final class Lease implements AutoCloseable {
         try {
             control.release();
         } catch (LockStoreException e) {
-            System.getLogger("dev.mortise.lock")
-                    .log(
-                            Level.WARNING,
-                            "the release of '" + Claim.printable(name()) + "' with token " + token()
-                                    + " was not acknowledged and is retried in the background",
-                            e);
+            control.warnUnreleased(
+                    "the release of '" + Claim.printable(name()) + "' with token " + token()
+                            + " was not acknowledged and is retried in the background",
+                    e);
         }
     }
 

@@ -152,6 +152,11 @@ public final class DerivedLease implements LeaseControl {
     }
 
     @Override
+    public void warnUnreleased(String message, Throwable failure) {
+        api.control(parts.get(0)).warnUnreleased(message, failure);
+    }
+
+    @Override
     public Ticket detach() {
         throw new IllegalStateException("the lease of '" + Claim.printable(name)
                 + "' cannot be detached, because it is from a shared lock, a reservation or once()");

@@ -406,6 +406,11 @@ public final class Engine {
         }
 
         @Override
+        public void warnUnreleased(String message, Throwable failure) {
+            undos.warnUnreleased(message, failure);
+        }
+
+        @Override
         public Ticket detach() {
             return detachment.detach(hold);
         }

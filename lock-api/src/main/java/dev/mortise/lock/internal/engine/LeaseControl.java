@@ -32,5 +32,8 @@ public interface LeaseControl {
 
     boolean release();
 
+    /** Logs that a release was not acknowledged, within the client's limit for such messages. */
+    void warnUnreleased(String message, Throwable failure);
+
     Ticket detach();
 }

@@ -7,7 +7,6 @@ import dev.mortise.lock.spi.Claim;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
 
 /**
  * Logs lost leases and failing renewals. An outage affects every lease at once, so each kind has a rate limit. Guarded by
@@ -16,15 +15,21 @@ import java.util.concurrent.TimeUnit;
 final class LeaseLog {
     private static final Logger LOG = System.getLogger("dev.mortise.lock.leases");
     private static final int MOST_PER_WINDOW = 10;
-    private static final long WINDOW_NANOS = TimeUnit.SECONDS.toNanos(10);
 
     private final EngineContext context;
-    private final Topic losses = new Topic(Level.WARNING, "were lost");
-    private final Topic failures = new Topic(Level.WARNING, "could not be renewed");
-    private final Topic closed = new Topic(Level.INFO, "ended because their client was closed");
+    private final LogLimit losses;
+    private final LogLimit failures;
+    private final LogLimit closed;
 
     LeaseLog(EngineContext context) {
         this.context = context;
+        losses = limit(Level.WARNING, "were lost");
+        failures = limit(Level.WARNING, "could not be renewed");
+        closed = limit(Level.INFO, "ended because their client was closed");
+    }
+
+    private LogLimit limit(Level level, String what) {
+        return new LogLimit(context, LOG, level, MOST_PER_WINDOW, "leases in " + context.store() + " " + what);
     }
 
     void lost(Hold hold, Loss loss) {
@@ -56,47 +61,6 @@ final class LeaseLog {
 
     /** Logs the numbers of omitted messages now. */
     void flush() {
-        List.of(losses, failures, closed).forEach(Topic::summarise);
-    }
-
-    private final class Topic {
-        private final Level level;
-        private final String what;
-        private long windowEnd;
-        private int logged;
-        private long omitted;
-        private String lastOmitted = "";
-
-        Topic(Level level, String what) {
-            this.level = level;
-            this.what = what;
-        }
-
-        void add(String message) {
-            if (logged == 0 || Nanos.reached(context.now(), windowEnd)) {
-                windowEnd = context.now() + WINDOW_NANOS;
-                logged = 0;
-            }
-            if (logged < MOST_PER_WINDOW) {
-                logged++;
-                log(message);
-                return;
-            }
-            lastOmitted = message;
-            if (omitted++ == 0 && context.isOpen()) {
-                context.alarms().at(windowEnd, this::summarise);
-            }
-        }
-
-        void summarise() {
-            if (omitted > 0) {
-                log(omitted + " more leases in " + context.store() + " " + what + "; the last message: " + lastOmitted);
-                omitted = 0;
-            }
-        }
-
-        private void log(String message) {
-            context.workers().waiting().execute(() -> LOG.log(level, message));
-        }
+        List.of(losses, failures, closed).forEach(LogLimit::flush);
     }
 }

@@ -10,7 +10,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -25,8 +24,13 @@ final class Outages {
 
     private record Outage(long since, long delay, Throwable lastFailure) {}
 
+    interface Finding {
+        /** @param failure retryable, or null */
+        void accept(boolean held, @Nullable Throwable failure);
+    }
+
     private final Map<String, Outage> outages = new HashMap<>();
-    private final Map<String, List<Consumer<@Nullable Throwable>>> checks = new HashMap<>();
+    private final Map<String, List<Finding>> checks = new HashMap<>();
     private long nextWarning;
     private final EngineContext context;
     private final Undos undos;
@@ -84,25 +88,25 @@ final class Outages {
                 : waiter.isOver(now);
     }
 
-    /** Reads from the store, and reports a retryable failure or null. Concurrent checks share one request. */
-    void check(String name, Consumer<@Nullable Throwable> result) {
-        List<Consumer<@Nullable Throwable>> waiting = checks.computeIfAbsent(name, n -> new ArrayList<>());
+    /** Reads the holder from the store. Concurrent checks share one request. */
+    void check(String name, Finding result) {
+        List<Finding> waiting = checks.computeIfAbsent(name, n -> new ArrayList<>());
         waiting.add(result);
         if (waiting.size() > 1) {
             return;
         }
-        Consumer<@Nullable Throwable> report = failure -> {
+        Finding report = (held, failure) -> {
             if (checks.remove(name, waiting)) {
-                waiting.forEach(each -> each.accept(failure));
+                waiting.forEach(each -> each.accept(held, failure));
             }
         };
-        Alarms.Alarm timeout =
-                context.alarms().at(context.now() + context.callTimeout(), () -> report.accept(noResponse(name)));
+        Alarms.Alarm timeout = context.alarms()
+                .at(context.now() + context.callTimeout(), () -> report.accept(false, noResponse(name)));
         context.gateway().ping(name, context.workers().waiting(), (held, error) -> {
             context.lock();
             try {
                 context.alarms().cancel(timeout);
-                report.accept(isRetryable(error) ? error : null);
+                report.accept(Boolean.TRUE.equals(held), isRetryable(error) ? error : null);
             } finally {
                 context.unlock();
             }

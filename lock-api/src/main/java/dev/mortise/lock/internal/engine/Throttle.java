@@ -42,6 +42,9 @@ final class Throttle {
     private long nextRetry;
     private Alarms.@Nullable Alarm alarm;
 
+    /** Keeps {@link #dispatch} from recursing when thousands of admitted requests end at once. */
+    private boolean dispatching;
+
     Throttle(EngineContext context) {
         this.context = context;
         nextRetry = context.now() - BURST * INTERVAL_NANOS;
@@ -116,6 +119,17 @@ final class Throttle {
     }
 
     private void dispatch() {
+        if (!dispatching) {
+            dispatching = true;
+            try {
+                admitWhatFits();
+            } finally {
+                dispatching = false;
+            }
+        }
+    }
+
+    private void admitWhatFits() {
         for (Request next = take(); next != null; next = take()) {
             next.queued = false;
             if (next.needsSlot) {

@@ -8,8 +8,11 @@ import dev.mortise.lock.spi.Claim;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
+import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -17,8 +20,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Releases unwanted claims in the background: those of acquires without a response, lost or leaked leases, and late
- * grants. Each release is retried until the store acknowledges it or the claim must have expired. Guarded by the
- * engine's mutex.
+ * grants. Each release is retried until the store acknowledges it or the claim must have expired. Repeats of an
+ * acknowledged release give way to the others. Guarded by the engine's mutex.
  */
 final class Undos {
     private static final Logger LOG = System.getLogger("dev.mortise.lock");
@@ -27,6 +30,18 @@ final class Undos {
 
     private final EngineContext context;
     private final Set<Undo> undos = new LinkedHashSet<>();
+
+    /** The releases that the store has not acknowledged yet, or that have failed since, by name. */
+    private final Map<String, Set<Undo>> unacknowledged = new HashMap<>();
+
+    /** The repeats that are due, and wait until no release waits for a thread. */
+    private final Set<Undo> postponed = new LinkedHashSet<>();
+
+    /** The releases whose call waits for a thread. */
+    private final Set<Undo> backlog = new HashSet<>();
+
+    private final LogLimit retried;
+    private final LogLimit givenUp;
     private @Nullable CompletableFuture<Void> allDone;
 
     /** When the store last acknowledged a release. */
@@ -35,6 +50,9 @@ final class Undos {
     Undos(EngineContext context) {
         this.context = context;
         lastAcknowledged = context.now();
+        String releases = "releases in " + context.store();
+        retried = new LogLimit(context, LOG, Level.WARNING, 1, releases + " were not acknowledged, and are retried");
+        givenUp = new LogLimit(context, LOG, Level.WARNING, 1, releases + " were given up");
     }
 
     private static final class Undo {
@@ -56,6 +74,11 @@ final class Undos {
         /** The retry after a failed call, until it is sent. */
         Alarms.@Nullable Alarm retry;
 
+        /** While the repeat is postponed: when it was due, and the alarm of the last repeat. */
+        long due;
+
+        Alarms.@Nullable Alarm last;
+
         Alarms.@Nullable Alarm timeout;
 
         Undo(Claim claim, long token, boolean again, long giveUp) {
@@ -75,7 +98,41 @@ final class Undos {
     void add(Claim claim, long token, boolean again) {
         Undo undo = new Undo(claim, token, again, context.now() + context.expiryBound(claim));
         undos.add(undo);
+        markUnacknowledged(undo);
         send(undo);
+    }
+
+    /** Whether an unwanted claim of this client may still hold the name. */
+    boolean mayBlock(String name) {
+        return unacknowledged.containsKey(name);
+    }
+
+    private void markUnacknowledged(Undo undo) {
+        unacknowledged
+                .computeIfAbsent(undo.claim.name(), name -> new LinkedHashSet<>())
+                .add(undo);
+    }
+
+    private void unmark(Undo undo) {
+        Set<Undo> ofName = unacknowledged.get(undo.claim.name());
+        if (ofName != null && ofName.remove(undo) && ofName.isEmpty()) {
+            unacknowledged.remove(undo.claim.name());
+        }
+    }
+
+    /** Logs the failure of a caller's release. Takes the mutex, but not for the logger. */
+    void warnUnreleased(String message, Throwable failure) {
+        boolean admitted;
+        context.lock();
+        try {
+            // A closed client has no timer to log a count.
+            admitted = context.isClosed() || retried.admits(message);
+        } finally {
+            context.unlock();
+        }
+        if (admitted) {
+            LOG.log(Level.WARNING, message, failure);
+        }
     }
 
     /** Releases the claim of a hold that ended without its holder's release, unless it keeps a reservation. */
@@ -85,18 +142,35 @@ final class Undos {
         }
     }
 
+    /** Behind a backlog, the repeats that are due meanwhile become one. The last repeat is not postponed. */
+    private void repeat(Undo undo) {
+        long rest = Nanos.of(undo.claim.lease()) - undo.waited;
+        if (backlog.isEmpty() || rest <= 0) {
+            send(undo);
+        } else {
+            postponed.add(undo);
+            undo.due = context.now();
+            undo.last = context.alarms().at(undo.due + rest, () -> send(undo));
+        }
+    }
+
     private void send(Undo undo) {
         if (undo.calling != 0 || !undos.contains(undo)) {
             return;
         }
         context.alarms().cancel(undo.retry);
         undo.retry = null;
+        if (postponed.remove(undo)) {
+            context.alarms().cancel(undo.last);
+            undo.waited += context.now() - undo.due;
+        }
+        backlog.add(undo);
         int call = ++undo.calls;
         undo.calling = call;
         setTimeout(undo, call);
         // A call that timed out while it waited for a thread is not sent.
         Executor current = task -> context.workers().undos().execute(() -> {
-            if (isCurrent(undo, call)) {
+            if (begin(undo, call)) {
                 task.run();
             }
         });
@@ -137,12 +211,26 @@ final class Undos {
         });
     }
 
-    private boolean isCurrent(Undo undo, int call) {
+    /** Notes that the call has a thread, and returns whether it is still wanted. */
+    private boolean begin(Undo undo, int call) {
         context.lock();
         try {
-            return undo.calling == call && undos.contains(undo);
+            boolean wanted = undo.calling == call && undos.contains(undo);
+            if (wanted) {
+                // A call that has waited long would otherwise time out in flight, and be sent again.
+                context.alarms().cancel(undo.timeout);
+                setTimeout(undo, call);
+                leaveBacklog(undo);
+            }
+            return wanted;
         } finally {
             context.unlock();
+        }
+    }
+
+    private void leaveBacklog(Undo undo) {
+        if (backlog.remove(undo) && backlog.isEmpty() && !postponed.isEmpty()) {
+            send(postponed.iterator().next());
         }
     }
 
@@ -151,16 +239,18 @@ final class Undos {
             return;
         }
         undo.calling = 0;
+        leaveBacklog(undo);
         long now = context.now();
         if (error == null) {
             lastAcknowledged = now;
+            unmark(undo);
             long rest = Nanos.of(undo.claim.lease()) - undo.waited;
             if (undo.again && rest > 0 && !context.isClosed()) {
                 long delay = Math.min(rest, Math.max(FIRST_REPEAT_NANOS, undo.waited));
                 undo.waited += delay;
                 undo.failures = 0;
                 undo.giveUp = now + rest + context.expiryBound(undo.claim);
-                context.alarms().at(now + delay, () -> send(undo));
+                context.alarms().at(now + delay, () -> repeat(undo));
             } else {
                 forget(undo);
             }
@@ -168,23 +258,25 @@ final class Undos {
         }
         context.events().publish(LockEvent.Kind.UNRELEASED, undo.claim, undo.token, 0, 0, error);
         if (context.isClosed() || Nanos.reached(now, undo.giveUp)) {
-            LOG.log(
-                    Level.WARNING,
-                    context.store() + " did not acknowledge the release of " + undo.claim
-                            + "; the claim expires within "
-                            + Nanos.seconds(Nanos.of(context.guarantees().freedWithin(undo.claim.lease()))),
-                    error);
+            String message = context.store() + " did not acknowledge the release of " + undo.claim
+                    + "; the claim expires within "
+                    + Nanos.seconds(Nanos.of(context.guarantees().freedWithin(undo.claim.lease())));
+            if (givenUp.admits(message)) {
+                LOG.log(Level.WARNING, message, error);
+            }
             forget(undo);
             return;
         }
         long backOff =
                 Math.min(Nanos.of(undo.claim.lease()) / 3, (context.callTimeout() / 16) << Math.min(undo.failures, 10));
         undo.failures++;
+        markUnacknowledged(undo);
         undo.retry = context.alarms().at(now + Math.max(backOff, 1), () -> send(undo));
     }
 
     private void forget(Undo undo) {
         undos.remove(undo);
+        unmark(undo);
         if (allDone != null && undos.isEmpty()) {
             allDone.complete(null);
         }
@@ -192,8 +284,8 @@ final class Undos {
 
     /** Skips the back-off of this name's failed releases, whose claims may block a waiter. */
     void retryNow(String name) {
-        for (Undo undo : undos) {
-            if (undo.retry != null && undo.claim.name().equals(name)) {
+        for (Undo undo : unacknowledged.getOrDefault(name, Set.of())) {
+            if (undo.retry != null) {
                 send(undo);
             }
         }
@@ -205,6 +297,8 @@ final class Undos {
      */
     void hurry(CompletableFuture<Void> done) {
         allDone = done;
+        CompletableFuture<Void> unused =
+                done.thenRun(() -> List.of(retried, givenUp).forEach(LogLimit::flush));
         List.copyOf(undos).forEach(this::send);
         if (undos.isEmpty()) {
             done.complete(null);

@@ -185,6 +185,10 @@ final class Waiter {
         this.number = number;
     }
 
+    long number() {
+        return number;
+    }
+
     void setAlarm(long at, Runnable action) {
         cancelAlarm();
         alarm = context.alarms().at(at, action);

@@ -5,6 +5,7 @@ import dev.mortise.lock.LockEvent;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.Owners;
+import dev.mortise.lock.internal.ResponseTime;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -45,6 +46,10 @@ final class Waiters {
     private final HoldTable holds;
     private final Outages outages;
     private final Throttle throttle;
+    private final Doubts doubts = new Doubts();
+
+    /** Of the requests that could not wait for a lock. */
+    private final ResponseTime recent = new ResponseTime();
 
     Waiters(EngineContext context, Undos undos, HoldTable holds) {
         this.context = context;
@@ -111,8 +116,9 @@ final class Waiters {
                 throw context.closedException();
             }
             waiter.arrived(++numbers);
+            boolean isOwn = holds.ownHold(name) != null;
             if (!waiter.isQueued()) {
-                if (holds.ownHold(name) != null) {
+                if (isOwn) {
                     finish(waiter, Optional.empty(), null);
                 } else {
                     unqueued.add(waiter);
@@ -122,6 +128,9 @@ final class Waiters {
             }
             LinkedHashSet<Waiter> queue = queues.computeIfAbsent(name, n -> new LinkedHashSet<>());
             queue.add(waiter);
+            if (isOwn) {
+                doubts.holderSeen(name, numbers);
+            }
             if (patience > Nanos.of(options.lease()) && waiter.runsOwnCalls()) {
                 waiter.watchForSelfDeadlock(() -> holds.ownHold(name));
             }
@@ -141,19 +150,45 @@ final class Waiters {
         Throwable failure = outages.lastFailure(waiter.name());
         queue.remove(waiter);
         unqueued.add(waiter);
+        Waiter head = queue.iterator().next();
+        boolean sawHolder = head.isRetrying() || doubts.sawHolder(waiter);
         if (holds.ownHold(waiter.name()) != null) {
             finish(waiter, Optional.empty(), null);
-        } else if (failure == null
-                && throttle.hasBacklog()
-                && isKnownHeld(queue.iterator().next())) {
+        } else if (failure == null && throttle.hasBacklog() && isKnownHeld(head)) {
             // A check for each of thousands of waits would bypass the throttle.
             finish(waiter, Optional.empty(), null);
         } else if (failure == null && context.outageLimit() > 0) {
             // The head may be blocked in a call, or pausing after an old response.
-            outages.check(waiter.name(), found -> finish(waiter, Optional.empty(), found));
+            if (!sawHolder) {
+                doubt(waiter);
+            }
+            outages.check(waiter.name(), (held, found) -> {
+                if (sawHolder || held || found != null) {
+                    finish(waiter, Optional.empty(), found);
+                }
+            });
+        } else if (failure == null && !sawHolder && head.isDeferred()) {
+            doubt(waiter);
         } else {
             finish(waiter, Optional.empty(), failure);
         }
+    }
+
+    /** Waits for the head's result, for at most the call timeout. */
+    private void doubt(Waiter waiter) {
+        doubts.add(waiter);
+        waiter.setAlarm(waiter.end() + context.callTimeout(), () -> {
+            Waiter head = head(waiter.name());
+            boolean waitsInStore = head != null && head.state() == Waiter.State.CALLING && !head.isOver(context.now());
+            finish(waiter, Optional.empty(), waitsInStore ? null : neverSent(waiter));
+        });
+    }
+
+    private void holderSeen(String name) {
+        if (queues.containsKey(name)) {
+            doubts.holderSeen(name, numbers);
+        }
+        doubts.settle(name).forEach(waiter -> finish(waiter, Optional.empty(), null));
     }
 
     /**
@@ -216,6 +251,11 @@ final class Waiters {
     private void sendAdmitted(Waiter waiter, Throttle.Request request) {
         boolean late = waiter.isDeferred() && waiter.isOver(context.now());
         waiter.admit(request);
+        if (late && waiter.end() + context.callTimeout() - context.now() < recent.reserve(context.callTimeout())) {
+            waiter.freeSlot();
+            timedOutInThrottle(waiter);
+            return;
+        }
         Claim claim = send(waiter, request.mayBlock());
         if (late) {
             // The time in the throttle counts toward the call timeout.
@@ -227,14 +267,18 @@ final class Waiters {
     private void timedOutInThrottle(Waiter waiter) {
         Throwable failure = outages.lastFailure(waiter.name());
         if (failure == null && !isKnownHeld(waiter)) {
-            failure = LockStoreException.transientFailure(
-                    context.store(),
-                    "acquire of '" + Claim.printable(waiter.name()) + "' timed out behind this client's other requests",
-                    "check that the store responds, or allow more patience; nothing was acquired",
-                    /* mayHaveTakenEffect= */ false,
-                    null);
+            failure = neverSent(waiter);
         }
         finish(waiter, Optional.empty(), failure);
+    }
+
+    private LockStoreException neverSent(Waiter waiter) {
+        return LockStoreException.transientFailure(
+                context.store(),
+                "acquire of '" + Claim.printable(waiter.name()) + "' timed out behind this client's other requests",
+                "check that the store responds, or allow more patience; nothing was acquired",
+                /* mayHaveTakenEffect= */ false,
+                null);
     }
 
     /** Whether the last refusal may stand in for another request, because the store still responds. */
@@ -251,8 +295,44 @@ final class Waiters {
         context.events().publish(LockEvent.Kind.ATTEMPT, claim, 0, 0, 0, waiter.isQueued() ? retried : null);
         // A retry does not block in the store, because only a response shows that the outage is over.
         Duration patience = retried == null ? left : Duration.ZERO;
-        waiter.send(claim, patience, (attempt, error) -> onResponse(waiter, claim, attempt, error));
+        // A failed attempt that is not undone yet may be the holder that refuses this one.
+        Throwable ownFailure =
+                waiter.isQueued() && !waiter.isUnlimited() && undos.mayBlock(claim.name()) ? retried : null;
+        long sent = context.now();
+        waiter.send(claim, patience, (attempt, error) -> {
+            if (patience.isZero() && waiter.isAsync()) {
+                recent.add(context.now() - sent);
+            }
+            if (ownFailure != null && attempt != null && attempt.grant().isEmpty()) {
+                onDoubtfulRefusal(waiter, ownFailure);
+            } else {
+                onResponse(waiter, claim, attempt, error);
+            }
+        });
         return claim;
+    }
+
+    /** Continues the outage, so that a waiter whose patience ends gets its failure instead of "held". */
+    private void onDoubtfulRefusal(Waiter waiter, Throwable failure) {
+        context.lock();
+        try {
+            callReturned(waiter);
+            undos.retryNow(waiter.name());
+            if (waiter.state() != Waiter.State.DONE) {
+                waiter.attemptFailed();
+                retry(waiter, failure);
+            }
+        } finally {
+            context.unlock();
+        }
+    }
+
+    private void callReturned(Waiter waiter) {
+        waiter.callReturned();
+        abandoned.remove(waiter);
+        if (waiter.state() == Waiter.State.CALLING) {
+            waiter.cancelAlarm();
+        }
     }
 
     private Claim begin(Waiter waiter, Duration left, boolean neverRenewed) {
@@ -279,6 +359,7 @@ final class Waiters {
     /** Ends the wait with a lease. */
     void grant(Waiter waiter, Hold hold) {
         waiter.grant(hold);
+        holderSeen(waiter.name());
         finish(waiter, Optional.of(holds.add(hold, hold.acquiredAt() - waiter.start())), null);
     }
 
@@ -345,11 +426,7 @@ final class Waiters {
     private void onResponse(Waiter waiter, Claim claim, @Nullable Attempt attempt, @Nullable Throwable error) {
         context.lock();
         try {
-            waiter.callReturned();
-            abandoned.remove(waiter);
-            if (waiter.state() == Waiter.State.CALLING) {
-                waiter.cancelAlarm();
-            }
+            callReturned(waiter);
             Throwable failure = error != null ? error : defectOf(attempt, claim);
             if (failure != null) {
                 onFailure(waiter, claim, failure);
@@ -409,6 +486,7 @@ final class Waiters {
 
     /** {@code held} is the store's refusal, or null after a grant that was of no use. */
     private void onRefusal(Waiter waiter, Claim claim, @Nullable Attempt held) {
+        holderSeen(waiter.name());
         if (waiter.state() == Waiter.State.DONE) {
             return;
         }
@@ -446,6 +524,7 @@ final class Waiters {
     }
 
     private void retry(Waiter head, Throwable failure) {
+        doubts.settle(head.name()).forEach(waiter -> finish(waiter, Optional.empty(), failure));
         head.pauseUntil(outages.failed(head.name(), failure), () -> sendOrPark(head));
         List<Waiter> queue = new ArrayList<>(Objects.requireNonNull(queues.get(head.name())));
         // Iterates from the back, so that no waiter that is about to give up becomes the head and sends a request.
@@ -496,6 +575,8 @@ final class Waiters {
         if (queue.isEmpty()) {
             queues.remove(waiter.name());
             outages.forget(waiter.name());
+            doubts.forget(waiter.name());
+            doubts.settle(waiter.name()).forEach(behind -> finish(behind, Optional.empty(), neverSent(behind)));
         } else if (wasHead && !context.isClosed()) {
             Waiter head = queue.iterator().next();
             head.cancelAlarm();

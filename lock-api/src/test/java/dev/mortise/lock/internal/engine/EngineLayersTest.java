@@ -27,9 +27,10 @@ class EngineLayersTest {
     private static final List<List<String>> LAYERS = List.of(
             List.of("Hold"),
             List.of("EngineContext"),
+            List.of("LogLimit"),
             List.of("Undos", "Patience", "Marks", "LeaseLog", "Throttle"),
             List.of("HoldTable", "Waiter"),
-            List.of("Outages"),
+            List.of("Outages", "Doubts"),
             List.of("Waiters", "Adoption", "Detachment"),
             List.of("Shutdown"),
             List.of("Engine"),

@@ -382,6 +382,7 @@ class ScheduleTest extends VirtualTimeProperty {
                 Claim probe = Claim.of(name, "probe", LEASE);
                 assertThat(store.acquire(probe, Duration.ZERO).grant()).isPresent();
             }
+            advance(Duration.ofSeconds(10)); // Until the count of unacknowledged releases is logged.
             for (SimulatedClient client : clients) {
                 assertThat(EngineContents.of(client.engine))
                         .isEqualTo("holds 0, lines 0, others 0, undos 0, heirs 0, alarms 0");

@@ -1,0 +1,324 @@
+package dev.mortise.lock.internal.engine;
+
+import static java.time.Duration.ofMillis;
+import static java.time.Duration.ofSeconds;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import dev.mortise.lock.InMemoryBackend;
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.LogLines;
+import dev.mortise.lock.QuietLog;
+import dev.mortise.lock.TestAccess;
+import dev.mortise.lock.VirtualTime;
+import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.spi.Attempt;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.Renewal;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+
+/** What the engine sends to a slow store, and what it tells its callers, in virtual time. */
+@ExtendWith(QuietLog.class)
+class OverloadTest {
+    private static final int SLOTS = Throttle.BLOCKING_SLOTS + Throttle.BRIEF_SLOTS;
+    private static final Duration CALL_TIMEOUT = ofSeconds(3);
+    private static final LeaseOptions OPTIONS = new LeaseOptions(ofSeconds(30), Nanos.FOREVER);
+
+    private final VirtualTime time = new VirtualTime();
+    private final long start = time.nanoTime();
+    private final InMemoryBackend memory = new InMemoryBackend(time);
+    private final Store store = new Store();
+    private final OneUndoThread workers = new OneUndoThread();
+    private final Engine engine = new Engine(new EngineContext(
+            TestAccess.API,
+            "store",
+            memory.guarantees(),
+            time,
+            store,
+            workers,
+            new EngineSettings(CALL_TIMEOUT, ofSeconds(60), "c", 0),
+            List.of()));
+
+    private static LockStoreException timeout(boolean mayHaveTakenEffect) {
+        return LockStoreException.transientFailure("store", "no response", "retry", mayHaveTakenEffect, null);
+    }
+
+    private final class Store implements ScriptedGateway {
+        final Gateway direct = Gateway.to(memory);
+
+        /** The times of each name's releases, in milliseconds. */
+        final Map<String, List<Long>> releases = new HashMap<>();
+
+        Duration acquireTime = ofMillis(4);
+        Duration releaseTime = Duration.ZERO;
+        int acquires;
+        int repliesToLose;
+        boolean sendsNothing;
+        boolean releasesFail;
+
+        @Override
+        public Call acquire(Claim claim, Duration patience, Executor on, Callback<Attempt> done) {
+            acquires++;
+            Attempt attempt = sendsNothing ? null : memory.acquire(claim, Duration.ZERO);
+            boolean fails = sendsNothing || repliesToLose-- > 0;
+            time.schedule(
+                    acquireTime, () -> done.accept(fails ? null : attempt, fails ? timeout(attempt != null) : null));
+            return () -> {};
+        }
+
+        @Override
+        public void release(Claim claim, Executor on, Callback<Boolean> done) {
+            on.execute(() -> {
+                releases.computeIfAbsent(claim.name(), name -> new ArrayList<>())
+                        .add((time.nanoTime() - start) / 1_000_000);
+                workers.block(releaseTime);
+                time.schedule(
+                        releaseTime,
+                        () -> done.accept(
+                                releasesFail ? null : memory.release(claim), releasesFail ? timeout(true) : null));
+            });
+        }
+
+        @Override
+        public void renew(List<Grant> grants, Executor on, Callback<Renewal> done) {
+            direct.renew(grants, on, done);
+        }
+
+        @Override
+        public void adopt(Grant held, Claim heir, Executor on, Callback<Grant> done) {
+            direct.adopt(held, heir, on, done);
+        }
+
+        @Override
+        public void ping(String name, Executor on, Callback<Boolean> done) {
+            direct.ping(name, on, done);
+        }
+    }
+
+    private final class OneUndoThread extends Workers {
+        private final Workers others = Workers.in(time, TestAccess.API);
+        private final Queue<Runnable> tasks = new ArrayDeque<>();
+        private long freeAt = start;
+
+        void block(Duration length) {
+            freeAt = time.nanoTime() + length.toNanos();
+        }
+
+        private void runNext() {
+            if (time.nanoTime() - freeAt >= 0 && !tasks.isEmpty()) {
+                tasks.remove().run();
+            }
+            if (!tasks.isEmpty()) {
+                time.schedule(Duration.ofNanos(Math.max(0, freeAt - time.nanoTime())), this::runNext);
+            }
+        }
+
+        @Override
+        Executor undos() {
+            return task -> {
+                tasks.add(task);
+                if (tasks.size() == 1) {
+                    time.schedule(Duration.ZERO, this::runNext);
+                }
+            };
+        }
+
+        @Override
+        Executor renewals() {
+            return others.renewals();
+        }
+
+        @Override
+        public Executor waiting() {
+            return others.waiting();
+        }
+
+        @Override
+        CallerExecutor here() {
+            return others.here();
+        }
+
+        @Override
+        void close() {}
+    }
+
+    private CompletableFuture<Optional<Lease>> call(String name, Duration patience) {
+        return engine.acquireAsync(name, OPTIONS, patience.toNanos());
+    }
+
+    private List<CompletableFuture<Optional<Lease>>> calls(int count, Duration patience) {
+        return IntStream.range(0, count).mapToObj(i -> call("n" + i, patience)).toList();
+    }
+
+    private static long granted(List<CompletableFuture<Optional<Lease>>> calls) {
+        return calls.stream()
+                .filter(call -> !call.isCompletedExceptionally() && call.join().isPresent())
+                .count();
+    }
+
+    private static void assertTransient(CompletableFuture<?> call) {
+        assertThat(call).isDone();
+        assertThatThrownBy(call::join)
+                .cause()
+                .isInstanceOfSatisfying(
+                        LockStoreException.class,
+                        e -> assertThat(e.isTransient()).isTrue());
+    }
+
+    @Test
+    void aSlowStoreGetsNoAcquireThatWouldBeCutOff() {
+        store.acquireTime = ofMillis(900);
+        List<CompletableFuture<Optional<Lease>>> calls = calls(5_000, ofSeconds(1));
+        time.advance(ofSeconds(5));
+
+        assertThat(calls).allMatch(CompletableFuture::isDone);
+        assertThat(granted(calls)).isEqualTo(store.acquires).isGreaterThanOrEqualTo(3 * SLOTS);
+        assertThat(store.releases).isEmpty();
+        assertTransient(calls.get(4_999));
+    }
+
+    @Test
+    void aQuickStoreServesABurstUntilTheEndOfTheCallTimeoutEvenAfterAPause() {
+        store.acquireTime = ofMillis(2_900);
+        List<CompletableFuture<Optional<Lease>>> caught = IntStream.range(0, SLOTS)
+                .mapToObj(i -> call("caught" + i, Duration.ZERO))
+                .toList();
+        time.advance(CALL_TIMEOUT);
+        assertThat(granted(caught)).isEqualTo(SLOTS);
+
+        store.acquireTime = ofMillis(50);
+        List<CompletableFuture<Optional<Lease>>> calls = calls(55 * SLOTS, Duration.ZERO);
+        time.advance(CALL_TIMEOUT);
+        assertThat(granted(calls)).isEqualTo(calls.size());
+    }
+
+    @Test
+    void aCallBehindOneThatWasNeverSentIsNotToldHeld() {
+        store.acquireTime = ofMillis(2_500);
+        calls(5 * SLOTS, ofMillis(100));
+        CompletableFuture<?> head = call("free", ofMillis(300));
+        CompletableFuture<?> behind = call("free", ofMillis(200));
+        time.advance(CALL_TIMEOUT.plusMillis(200));
+        assertTransient(behind);
+        time.advance(ofMillis(100));
+        assertTransient(head);
+    }
+
+    @Test
+    void aCallBehindOneThatFailsInTheBackendsQueueIsNotToldHeld() {
+        store.acquireTime = ofSeconds(2);
+        store.sendsNothing = true;
+        CompletableFuture<Optional<Lease>> head = call("free", ofSeconds(20));
+        CompletableFuture<?> behind = call("free", ofSeconds(1));
+        time.advance(ofSeconds(2));
+        assertTransient(behind);
+
+        store.sendsNothing = false;
+        time.advance(ofSeconds(5));
+        assertThat(head.join()).isPresent();
+    }
+
+    @Test
+    void aCallBehindOneThatIsGrantedLaterIsToldHeld() {
+        store.acquireTime = ofMillis(500);
+        calls(2 * SLOTS, ofMillis(100));
+        CompletableFuture<Optional<Lease>> head = call("free", ofSeconds(2));
+        CompletableFuture<Optional<Lease>> behind = call("free", ofMillis(200));
+        time.advance(ofMillis(1_500));
+        assertThat(head.join()).isPresent();
+        assertThat(behind).isCompletedWithValue(Optional.empty());
+    }
+
+    @Test
+    void aHolderInTheStoreEndsTheWaitOfACallBehindAtOnce() {
+        memory.acquire(Claim.of("held", "rival", ofSeconds(30)), Duration.ZERO);
+        store.acquireTime = ofSeconds(2);
+        var unused = call("held", ofSeconds(20));
+        CompletableFuture<Optional<Lease>> behind = call("held", ofMillis(200));
+        time.advance(ofMillis(201));
+        assertThat(behind).isCompletedWithValue(Optional.empty());
+    }
+
+    @Test
+    void aCallThatIsRefusedByItsOwnLostAttemptIsNotToldHeld() {
+        store.repliesToLose = 1;
+        store.releaseTime = ofSeconds(2);
+        CompletableFuture<?> call = call("free", ofSeconds(1));
+        time.advance(ofMillis(1_100));
+        assertThat(store.acquires).isGreaterThan(1);
+        assertTransient(call);
+    }
+
+    @Test
+    void aRefusalAfterTheUndoCountsAgain() {
+        memory.acquire(Claim.of("held", "rival", ofSeconds(30)), Duration.ZERO);
+        store.repliesToLose = 1;
+        store.releaseTime = ofMillis(500);
+        CompletableFuture<Optional<Lease>> call = call("held", ofSeconds(1));
+        time.advance(ofMillis(1_100));
+        assertThat(call).isCompletedWithValue(Optional.empty());
+    }
+
+    @Test
+    void withoutABacklogAReleaseIsRepeatedAtDoublingIntervals() {
+        store.repliesToLose = 3;
+        calls(3, Duration.ZERO);
+        time.advance(ofSeconds(60));
+        assertThat(store.releases.values())
+                .hasSize(3)
+                .containsOnly(List.of(4L, 1_004L, 2_004L, 4_004L, 8_004L, 16_004L, 30_004L));
+    }
+
+    @Test
+    void firstReleasesGoBeforeRepeatsWhichBecomeOneAndKeepTheLast() {
+        store.repliesToLose = 200;
+        store.releaseTime = ofMillis(50);
+        calls(200, Duration.ZERO);
+        time.advance(ofMillis(10_500));
+        assertThat(memory.holders("", 1)).isEmpty();
+        assertThat(store.releases.values().stream().mapToInt(List::size).sum()).isLessThan(215);
+
+        store.releaseTime = Duration.ZERO;
+        time.advance(ofSeconds(60));
+        assertThat(store.releases.get("n100")).hasSize(5);
+        assertThat(store.releases.values())
+                .hasSize(200)
+                .allSatisfy(times ->
+                        assertThat(times.get(times.size() - 1) - times.get(0)).isBetween(30_000L, 31_000L));
+        assertThat(EngineContents.of(engine)).contains("undos 0").endsWith("alarms 0");
+    }
+
+    @Test
+    void failedReleasesAreLoggedOnceAndThenCounted() {
+        List<CompletableFuture<Optional<Lease>>> calls = calls(50, Duration.ZERO);
+        time.advance(ofSeconds(1));
+        store.releasesFail = true;
+        try (LogLines log = new LogLines()) {
+            calls.forEach(call -> call.join().orElseThrow().close());
+            time.advance(ofSeconds(120));
+
+            assertThat(log.containing("not acknowledged"))
+                    .satisfiesExactly(
+                            first -> assertThat(first).contains("'n0'"),
+                            count -> assertThat(count).contains("49 more releases in store"));
+            assertThat(log.containing("did not acknowledge"))
+                    .satisfiesExactly(
+                            first -> assertThat(first).doesNotContain("more releases"),
+                            count -> assertThat(count).contains("49 more releases in store were given up"));
+        }
+    }
+}
