@@ -50,11 +50,26 @@ final class CombiningBackend extends MongoBackend {
      */
     private static final int MOST_ALONE = 64;
 
+    /** Releases have no such second request, and are batched from an eighth of that number. */
+    private static final int EARLY = 8;
+
+    private static final int MOST_REFUSALS = 64;
+
     /** The error of a server whose {@code enableMajorityReadConcern} is off, which is possible before version 5.0. */
     private static final int NO_MAJORITY_READS = 148;
 
     private final AtomicInteger inProgress = new AtomicInteger();
     private volatile int mostAlone;
+
+    /** A refusal adds one and a grant subtracts two. Above half the maximum, most recent acquires were refused. */
+    private final AtomicInteger refusals = new AtomicInteger();
+
+    /**
+     * From a transient failure until no call is in progress. Acquires are then batched early too: alone, they cost the
+     * server several times as much, and leave the batches too small a share of it.
+     */
+    private volatile boolean overloaded;
+
     private final Requests requests;
     private final BackendContext context;
     private final Combiner<Claim, Attempt> acquires;
@@ -76,14 +91,15 @@ final class CombiningBackend extends MongoBackend {
         this.mostAlone = mostAlone;
         this.requests = requests;
         this.context = context;
-        acquires = combiner("acquire", this::acquireAll);
-        releases = combiner("release", this::releaseAll);
+        String threads = "mortise-mongodb-batch";
+        acquires = Combiner.ofAcquires(threads, SENDERS, context.callTimeout(), sender("acquire", this::acquireAll));
+        releases = new Combiner<>(threads, SENDERS, context.callTimeout(), sender("release", this::releaseAll));
     }
 
     /** {@code batch} gets each name once, and returns the results that it has decided. */
-    private <R> Combiner<Claim, R> combiner(
+    private <R> Combiner.Sender<Claim, R> sender(
             String operation, BiFunction<MongoDatabase, List<Claim>, Map<Claim, R>> batch) {
-        return new Combiner<>("mortise-mongodb-batch", SENDERS, context.callTimeout(), (claims, deadline) -> {
+        return (claims, deadline) -> {
             Set<String> names = new HashSet<>();
             List<Claim> sent =
                     claims.stream().filter(claim -> names.add(claim.name())).toList();
@@ -94,13 +110,27 @@ final class CombiningBackend extends MongoBackend {
             return claims.stream()
                     .map(claim -> Optional.ofNullable(results.remove(claim)))
                     .toList();
-        });
+        };
     }
 
     @Override
     public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
         Deadline deadline = Deadline.after(requests.deadline() - System.nanoTime());
-        return call(acquires, "acquire", claim, deadline, () -> acquire(claim, deadline.end()));
+        Attempt attempt =
+                call(acquires, mostAcquiresAlone(), "acquire", claim, deadline, () -> acquire(claim, deadline.end()));
+        int change = attempt.grant().isPresent() ? -2 : 1;
+        refusals.updateAndGet(before -> Math.max(0, Math.min(MOST_REFUSALS, before + change)));
+        return attempt;
+    }
+
+    private int mostAcquiresAlone() {
+        if (overloaded && inProgress.get() == 0) {
+            overloaded = false;
+        }
+        if (refusals.get() > MOST_REFUSALS / 2) {
+            return Integer.MAX_VALUE;
+        }
+        return overloaded ? mostAlone / EARLY : mostAlone;
     }
 
     @Override
@@ -109,6 +139,7 @@ final class CombiningBackend extends MongoBackend {
         try (Deadline deadline = Deadline.uninterruptible(Duration.ofNanos(requests.deadline() - System.nanoTime()))) {
             result = call(
                     releases,
+                    mostAlone / EARLY,
                     "release",
                     claim,
                     deadline,
@@ -128,13 +159,22 @@ final class CombiningBackend extends MongoBackend {
     }
 
     private <R> R call(
-            Combiner<Claim, R> combiner, String operation, Claim claim, Deadline deadline, Combiner.Alone<R> alone)
+            Combiner<Claim, R> combiner,
+            int mostCalls,
+            String operation,
+            Claim claim,
+            Deadline deadline,
+            Combiner.Alone<R> alone)
             throws InterruptedException {
         try {
-            return inProgress.incrementAndGet() <= mostAlone
+            return inProgress.incrementAndGet() <= mostCalls
                     ? alone.run()
                     : combiner.call(claim, 300 + claim.name().length(), deadline, alone);
+        } catch (LockStoreException e) {
+            overloaded = e.isTransient();
+            throw e;
         } catch (StoreFailure e) {
+            overloaded = true;
             throw e.getCause() instanceof LockStoreException ofTheBatch
                     ? ofTheBatch
                     : e.toException(toString(), operation + " " + Claim.printable(claim.name()));

@@ -8,6 +8,7 @@ import static org.awaitility.Awaitility.await;
 import com.mongodb.client.MongoCollection;
 import com.mongodb.client.model.Updates;
 import dev.mortise.lock.Holds;
+import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
@@ -240,6 +241,35 @@ class CombiningTest {
 
             assertThat(writes() - before).isEqualTo(held.size());
         }
+    }
+
+    @Test
+    void whileMostAcquiresAreRefusedNoneIsBatched() throws Exception {
+        List<Claim> rivals = new ArrayList<>();
+        for (int i = 0; i < 60; i++) {
+            rivals.add(Holds.claim(held().name(), LONG));
+        }
+        for (Claim rival : rivals) {
+            assertThat(acquire(rival)).isEmpty();
+        }
+        long before = writes();
+        assertThat(atOnce(rivals, this::acquire)).containsOnly(Optional.empty());
+        assertThat(writes() - before).isEqualTo(rivals.size());
+    }
+
+    /** Its 16 threads are too few for a batch of acquires. */
+    @Test
+    void aClosingClientBatchesItsReleases() throws Exception {
+        List<Lease> leases = new ArrayList<>();
+        long before;
+        try (LockClient client = LockClient.connect(SERVER.uri(), Map.of("lease", "10m", "call-timeout", "30s"))) {
+            for (int i = 0; i < 800; i++) {
+                leases.add(client.lock("closing-" + i).acquire());
+            }
+            before = writes();
+        }
+        assertThat(writes() - before).isLessThan(leases.size() * 9L / 10);
+        assertThat(backend.holders("closing-", 1)).isEmpty();
     }
 
     private static long writes() {
