@@ -26,8 +26,14 @@ public final class Combiner<Q, R> implements AutoCloseable {
     /** A batch must fit in the socket buffers, so that a server that stops reading cannot block its sender. */
     public static final int BATCH_BYTES = 32 * 1024;
 
-    /** How far timeouts can shrink the batches of acquires. */
+    /** How far the batches can shrink. */
     private static final int LEAST_CALLS = 8;
+
+    private enum Adapts {
+        NOTHING,
+        SIZE,
+        SIZE_AND_RESERVE
+    }
 
     public interface Sender<Q, R> {
         /**
@@ -50,7 +56,7 @@ public final class Combiner<Q, R> implements AutoCloseable {
     private final long leastNanos;
 
     private final long callTimeoutNanos;
-    private final boolean ofAcquires;
+    private final Adapts adapts;
     private final ResponseTime recent = new ResponseTime();
 
     private final AtomicInteger inProgress = new AtomicInteger();
@@ -62,21 +68,24 @@ public final class Combiner<Q, R> implements AutoCloseable {
 
     /** Keeps at most {@code senders} batches in flight. */
     public Combiner(String threadName, int senders, Duration callTimeout, Sender<Q, R> sender) {
-        this(threadName, senders, callTimeout, sender, /* ofAcquires= */ false);
+        this(threadName, senders, callTimeout, sender, Adapts.NOTHING);
     }
 
-    /**
-     * Also adapts to a slow store. A call must have the {@linkplain ResponseTime#reserve reserve} left to join a batch, and
-     * batches shrink after a timeout.
-     */
+    /** Also shrinks the batches when the store is too slow for them. */
+    public static <Q, R> Combiner<Q, R> ofReleases(
+            String threadName, int senders, Duration callTimeout, Sender<Q, R> sender) {
+        return new Combiner<>(threadName, senders, callTimeout, sender, Adapts.SIZE);
+    }
+
+    /** As {@link #ofReleases}, and a call must have the {@linkplain ResponseTime#reserve reserve} left to join a batch. */
     public static <Q, R> Combiner<Q, R> ofAcquires(
             String threadName, int senders, Duration callTimeout, Sender<Q, R> sender) {
-        return new Combiner<>(threadName, senders, callTimeout, sender, /* ofAcquires= */ true);
+        return new Combiner<>(threadName, senders, callTimeout, sender, Adapts.SIZE_AND_RESERVE);
     }
 
-    private Combiner(String threadName, int senders, Duration callTimeout, Sender<Q, R> sender, boolean ofAcquires) {
+    private Combiner(String threadName, int senders, Duration callTimeout, Sender<Q, R> sender, Adapts adapts) {
         this.sender = sender;
-        this.ofAcquires = ofAcquires;
+        this.adapts = adapts;
         callTimeoutNanos = Nanos.of(callTimeout);
         threads = Threads.cachedPool(threadName);
         leastNanos = callTimeoutNanos / 4;
@@ -144,7 +153,8 @@ public final class Combiner<Q, R> implements AutoCloseable {
     /** Returns an empty list, and retires the sender, if no call is queued. */
     private synchronized List<Call> nextBatch() {
         List<Call> batch = new ArrayList<>();
-        long needed = Math.max(leastNanos, recent.reserve(callTimeoutNanos));
+        long needed =
+                adapts == Adapts.SIZE_AND_RESERVE ? Math.max(leastNanos, recent.reserve(callTimeoutNanos)) : leastNanos;
         for (int bytes = 0; bytes < BATCH_BYTES && batch.size() < mostCalls && !queue.isEmpty(); ) {
             Call call = queue.remove();
             if (call.deadline.left() > needed && call.take()) {
@@ -182,7 +192,7 @@ public final class Combiner<Q, R> implements AutoCloseable {
                         : new StoreFailure("a batch of calls failed", "see this exception's cause", Effect.POSSIBLE, e);
                 batch.forEach(call -> call.failure = failure);
             }
-            if (ofAcquires) {
+            if (adapts != Adapts.NOTHING) {
                 adapt(batch.size(), System.nanoTime() - sent, answered);
             }
             batch.forEach(call -> call.done.countDown());

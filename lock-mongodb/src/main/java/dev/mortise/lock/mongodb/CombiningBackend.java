@@ -93,7 +93,7 @@ final class CombiningBackend extends MongoBackend {
         this.context = context;
         String threads = "mortise-mongodb-batch";
         acquires = Combiner.ofAcquires(threads, SENDERS, context.callTimeout(), sender("acquire", this::acquireAll));
-        releases = new Combiner<>(threads, SENDERS, context.callTimeout(), sender("release", this::releaseAll));
+        releases = Combiner.ofReleases(threads, SENDERS, context.callTimeout(), sender("release", this::releaseAll));
     }
 
     /** {@code batch} gets each name once, and returns the results that it has decided. */

@@ -45,7 +45,7 @@ final class Batches {
         this.dialect = dialect;
         this.connections = connections;
         acquires = Combiner.ofAcquires(THREADS, connections.batchesAtOnce(), callTimeout, this::acquireAll);
-        releases = new Combiner<>(THREADS, connections.batchesAtOnce(), callTimeout, this::releaseAll);
+        releases = Combiner.ofReleases(THREADS, connections.batchesAtOnce(), callTimeout, this::releaseAll);
     }
 
     Attempt acquire(Claim claim, long leaseMillis, Deadline deadline, Combiner.Alone<Attempt> alone)

@@ -68,7 +68,7 @@ public final class Pipelines implements AutoCloseable {
         String threads = "mortise-redis-batch";
         return lane == Connections.Lane.ACQUIRES
                 ? Combiner.ofAcquires(threads, SENDERS, context.callTimeout(), this::send)
-                : new Combiner<>(threads, SENDERS, context.callTimeout(), this::send);
+                : Combiner.ofReleases(threads, SENDERS, context.callTimeout(), this::send);
     }
 
     private List<Optional<Response>> send(List<Request> requests, Deadline deadline)

@@ -17,9 +17,9 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/** How batches of acquires adapt to a slow store. A lone call hangs throughout, so that all others are batched. */
+/** How batches adapt to a slow store. A lone call hangs throughout, so that all others are batched. */
 @Timeout(60)
-class CombinedAcquiresTest {
+class AdaptiveBatchesTest {
     private static final Duration CALL_TIMEOUT = Duration.ofMillis(400);
     private static final Duration LONG = Duration.ofMinutes(5);
 
@@ -85,6 +85,12 @@ class CombinedAcquiresTest {
 
     @Test
     void aTimeoutHalvesTheBatchesOfAcquires() throws Exception {
+        assertThat(sizesAfterATimeout()).containsExactly(20, 10);
+    }
+
+    @Test
+    void aTimeoutHalvesTheBatchesOfReleases() throws Exception {
+        combiner = Combiner.ofReleases("test-batch", 1, CALL_TIMEOUT, this::send);
         assertThat(sizesAfterATimeout()).containsExactly(20, 10);
     }
 
