@@ -56,7 +56,7 @@ public final class AcquireLimit {
                         "timed out behind this client's other acquires", "look for slow servers", Effect.NONE);
     }
 
-    /** @param answered false after a failure, which is no sign of spare capacity, however early it came */
+    /** Ends a request. A failure is no sign of spare capacity, however early it came. */
     public synchronized void leave(long entered, boolean answered) {
         long took = System.nanoTime() - entered;
         if (answered || took > recent.nanos()) {

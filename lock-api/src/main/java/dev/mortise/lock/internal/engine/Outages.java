@@ -25,7 +25,7 @@ final class Outages {
     private record Outage(long since, long delay, Throwable lastFailure) {}
 
     interface Finding {
-        /** @param failure retryable, or null */
+        /** The failure is retryable, or null. */
         void accept(boolean held, @Nullable Throwable failure);
     }
 
