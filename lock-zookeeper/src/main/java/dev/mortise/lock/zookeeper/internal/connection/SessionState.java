@@ -1,6 +1,7 @@
 package dev.mortise.lock.zookeeper.internal.connection;
 
 import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.ResponseTime;
 import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.spi.BackendContext;
 import java.io.IOException;
@@ -50,6 +51,7 @@ public final class SessionState implements Watcher, Hosts.Listener {
     private volatile long connection;
     private volatile long attemptBegun;
     private volatile long lastResponse;
+    private final ResponseTime recent = new ResponseTime();
     private volatile long lastDrop;
 
     /** Whether a request was sent since the last one ended, and when the wait for it began. */
@@ -192,6 +194,7 @@ public final class SessionState implements Watcher, Hosts.Listener {
         if (reply.isResponse()) {
             long now = ticker.getAsLong();
             lastResponse = now;
+            recent.add(now - reply.sent());
             proof.answered(reply.sent(), now, write && reply.isOk());
         }
     }
@@ -209,12 +212,19 @@ public final class SessionState implements Watcher, Hosts.Listener {
         }
     }
 
-    /** Drops the connection, unless it has delivered a response or was dropped after {@code since}. */
+    /**
+     * Drops the connection, unless it has delivered a response or was dropped after {@code since}. A slow server responds
+     * in bursts, so it may be silent for three times its recent response time, up to the call timeout.
+     */
     public void dropConnection(long since) {
         if (isDead() || lastResponse - since > 0 || lastDrop - since > 0) {
             return;
         }
-        lastDrop = ticker.getAsLong();
+        long now = ticker.getAsLong();
+        if (now - lastResponse < Math.min(3 * recent.nanos(), callTimeout)) {
+            return;
+        }
+        lastDrop = now;
         try {
             handle.updateServerList(connector.hosts());
             // The send thread notices the closed socket only when a request wakes it.
