@@ -7,7 +7,7 @@ import java.util.function.BooleanSupplier;
 /**
  * Limits the acquires that one client has in flight. Further acquires wait here, in order. At the servers they would
  * delay every response, until requests time out and their retries add to the load. The limit falls by one after a slow
- * request, and rises by one after a quick response. Thread-safe.
+ * request, and rises after quick responses. Thread-safe.
  */
 public final class AcquireLimit {
     /** The limit at first, and its maximum. */
@@ -23,8 +23,9 @@ public final class AcquireLimit {
     private final int least;
     private final BooleanSupplier closed;
 
-    /** Guarded by this. */
+    // Guarded by this.
     private int limit = AT_ONCE;
+    private int nearlySlow;
 
     /** A request is slow beyond a third of the call timeout. */
     public AcquireLimit(Duration callTimeout, BooleanSupplier closed) {
@@ -67,8 +68,12 @@ public final class AcquireLimit {
             return;
         }
         if (answered && took < slowNanos / 4 * 3 && limit < AT_ONCE) {
-            limit++;
-            turnstile.leave();
+            // One more for each response doubles the limit, and the next requests' time. Near the threshold that is too
+            // much.
+            if (took < slowNanos / 2 || ++nearlySlow % 4 == 0) {
+                limit++;
+                turnstile.leave();
+            }
         }
         turnstile.leave();
     }

@@ -78,7 +78,7 @@ class AcquireLimitTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"59, true, 32", "61, true, 16", "1, false, 16"})
+    @CsvSource({"39, true, 32", "41, true, 20", "59, true, 20", "61, true, 16", "1, false, 16"})
     void onlyResponsesWithinAQuarterOfTheTimeoutRaiseTheLimit(long minutes, boolean answered, int expected)
             throws Exception {
         end(AcquireLimit.AT_ONCE, TIMEOUT, false);
