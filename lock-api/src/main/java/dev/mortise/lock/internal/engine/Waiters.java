@@ -554,9 +554,15 @@ final class Waiters {
         if (waiter.state() == Waiter.State.DONE) {
             return;
         }
+        boolean learnedNothing = failure != null || waiter.isDeferred();
         waiter.finish(failure);
         if (!unqueued.remove(waiter) && waiter.isQueued()) {
             leaveQueue(waiter);
+            if (!queues.containsKey(waiter.name())) {
+                for (Waiter behind : doubts.settle(waiter.name())) {
+                    finish(behind, Optional.empty(), learnedNothing ? neverSent(behind) : null);
+                }
+            }
         }
         if (failure != null) {
             waiter.done().completeExceptionally(failure);
@@ -576,7 +582,6 @@ final class Waiters {
             queues.remove(waiter.name());
             outages.forget(waiter.name());
             doubts.forget(waiter.name());
-            doubts.settle(waiter.name()).forEach(behind -> finish(behind, Optional.empty(), neverSent(behind)));
         } else if (wasHead && !context.isClosed()) {
             Waiter head = queue.iterator().next();
             head.cancelAlarm();

@@ -244,6 +244,24 @@ class OverloadTest {
     }
 
     @Test
+    void aCallBehindOneWhoseHandOffOutlastsItsPatienceIsToldHeld() {
+        CompletableFuture<Optional<Lease>> holder = call("hot", ofSeconds(1));
+        time.advance(ofMillis(200));
+        CompletableFuture<Optional<Lease>> head = call("hot", ofMillis(20));
+        store.releaseTime = ofMillis(30);
+        List<CompletableFuture<Optional<Lease>>> behind = new ArrayList<>();
+        time.schedule(ofMillis(5), () -> {
+            memory.evict("hot");
+            behind.add(call("hot", ofMillis(5)));
+        });
+        holder.join().orElseThrow().close();
+        time.advance(ofMillis(1));
+
+        assertThat(head).isCompletedWithValue(Optional.empty());
+        assertThat(behind.get(0)).isCompletedWithValue(Optional.empty());
+    }
+
+    @Test
     void aHolderInTheStoreEndsTheWaitOfACallBehindAtOnce() {
         memory.acquire(Claim.of("held", "rival", ofSeconds(30)), Duration.ZERO);
         store.acquireTime = ofSeconds(2);
