@@ -59,13 +59,14 @@ final class CombiningBackend extends MongoBackend {
     private static final int NO_MAJORITY_READS = 148;
 
     private final AtomicInteger inProgress = new AtomicInteger();
+    private final AtomicInteger acquiring = new AtomicInteger();
     private volatile int mostAlone;
 
     /** A refusal adds one and a grant subtracts two. Above half the maximum, most recent acquires were refused. */
     private final AtomicInteger refusals = new AtomicInteger();
 
     /**
-     * From a transient failure until no call is in progress. Acquires are then batched early too: alone, they cost the
+     * From a transient failure until no acquire is in progress. Acquires are then batched early too: alone, they cost the
      * server several times as much, and leave the batches too small a share of it.
      */
     private volatile boolean overloaded;
@@ -116,17 +117,22 @@ final class CombiningBackend extends MongoBackend {
     @Override
     public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
         Deadline deadline = Deadline.after(requests.deadline() - System.nanoTime());
-        Attempt attempt =
-                call(acquires, mostAcquiresAlone(), "acquire", claim, deadline, () -> acquire(claim, deadline.end()));
+        if (acquiring.getAndIncrement() == 0) {
+            overloaded = false;
+        }
+        Attempt attempt;
+        try {
+            attempt = call(
+                    acquires, mostAcquiresAlone(), "acquire", claim, deadline, () -> acquire(claim, deadline.end()));
+        } finally {
+            acquiring.decrementAndGet();
+        }
         int change = attempt.grant().isPresent() ? -2 : 1;
         refusals.updateAndGet(before -> Math.max(0, Math.min(MOST_REFUSALS, before + change)));
         return attempt;
     }
 
     private int mostAcquiresAlone() {
-        if (overloaded && inProgress.get() == 0) {
-            overloaded = false;
-        }
         if (refusals.get() > MOST_REFUSALS / 2) {
             return Integer.MAX_VALUE;
         }
