@@ -57,7 +57,8 @@ final class CpuQuota implements Bottleneck {
             pids = processes.get();
             signal("STOP", pids);
             LockSupport.parkNanos(PERIOD_NANOS / 4);
-            credit = Math.max(credit - usedSinceLastReading(pids), -MOST_MISSED * quotaNanos);
+            long used = usedSinceLastReading(pids);
+            credit = Math.max(credit - used, -MOST_MISSED * quotaNanos);
             LockSupport.parkNanos(end - System.nanoTime());
         }
         signal("CONT", pids);

@@ -41,7 +41,7 @@ final class Overload implements Callable<Integer> {
         ZOOKEEPER(Peer.MORTISE_ZOOKEEPER, Peer.CURATOR, 5),
         POSTGRES(Peer.MORTISE_ADVISORY_POSTGRES, Peer.SHEDLOCK_POSTGRES, 10),
         POSTGRES_TABLE(Peer.MORTISE_TABLE_POSTGRES, Peer.SHEDLOCK_POSTGRES, 10),
-        MONGODB(Peer.MORTISE_MONGODB, Peer.SHEDLOCK_MONGODB, 30);
+        MONGODB(Peer.MORTISE_MONGODB, Peer.SHEDLOCK_MONGODB, 50);
 
         private final Peer mortise;
         private final Peer peer;
@@ -66,7 +66,7 @@ final class Overload implements Callable<Integer> {
     @Option(
             names = "--quota",
             paramLabel = "MS",
-            description = "A server's CPU time in every 100 ms. Default: 2 to 30, by store.")
+            description = "A server's CPU time in every 100 ms. Default: 2 to 50, by store.")
     private int quotaMillis;
 
     @Option(
