@@ -1,9 +1,9 @@
 package dev.mortise.lock.internal.engine;
 
-import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.List;
+import java.util.LinkedHashSet;
 import java.util.Map;
+import java.util.Set;
 
 /**
  * Keeps a waiter that never sent a request from reporting "held" without evidence of a holder. Such a waiter shares the
@@ -13,7 +13,7 @@ final class Doubts {
     /** The number of the last waiter that had arrived when a grant or a refusal showed a holder. */
     private final Map<String, Long> lastWitness = new HashMap<>();
 
-    private final Map<String, List<Waiter>> inDoubt = new HashMap<>();
+    private final Map<String, Set<Waiter>> inDoubt = new HashMap<>();
 
     void holderSeen(String name, long lastWaiter) {
         lastWitness.put(name, lastWaiter);
@@ -24,13 +24,20 @@ final class Doubts {
     }
 
     void add(Waiter waiter) {
-        inDoubt.computeIfAbsent(waiter.name(), name -> new ArrayList<>()).add(waiter);
+        inDoubt.computeIfAbsent(waiter.name(), name -> new LinkedHashSet<>()).add(waiter);
     }
 
-    /** Removes and returns the waiters that were added. Some may have ended meanwhile. */
-    List<Waiter> settle(String name) {
-        List<Waiter> waiters = inDoubt.remove(name);
-        return waiters == null ? List.of() : waiters;
+    void remove(Waiter waiter) {
+        Set<Waiter> waiters = inDoubt.get(waiter.name());
+        if (waiters != null && waiters.remove(waiter) && waiters.isEmpty()) {
+            inDoubt.remove(waiter.name());
+        }
+    }
+
+    /** Removes and returns the waiters in doubt. */
+    Set<Waiter> settle(String name) {
+        Set<Waiter> waiters = inDoubt.remove(name);
+        return waiters == null ? Set.of() : waiters;
     }
 
     void forget(String name) {

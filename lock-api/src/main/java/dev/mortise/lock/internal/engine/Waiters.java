@@ -556,6 +556,7 @@ final class Waiters {
         }
         boolean learnedNothing = failure != null || waiter.isDeferred();
         waiter.finish(failure);
+        doubts.remove(waiter);
         if (!unqueued.remove(waiter) && waiter.isQueued()) {
             leaveQueue(waiter);
             if (!queues.containsKey(waiter.name())) {

@@ -269,6 +269,8 @@ class OverloadTest {
         CompletableFuture<Optional<Lease>> behind = call("held", ofMillis(200));
         time.advance(ofMillis(201));
         assertThat(behind).isCompletedWithValue(Optional.empty());
+        Map<String, ?> inDoubt = TestAccess.field(engine, "waiters.doubts.inDoubt");
+        assertThat(inDoubt).as("kept while the first call still waits").isEmpty();
     }
 
     @Test
