@@ -12,7 +12,11 @@ public final class LeaseLostException extends LockException {
     private final Loss loss;
 
     LeaseLostException(Loss loss) {
-        super(loss.toString(), loss.cause());
+        this(loss, "");
+    }
+
+    LeaseLostException(Loss loss, String remedy) {
+        super(loss + remedy, loss.cause());
         this.loss = Objects.requireNonNull(loss, "loss");
     }
 

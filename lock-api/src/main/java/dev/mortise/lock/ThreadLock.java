@@ -105,7 +105,14 @@ public final class ThreadLock implements Lock {
         }
         ThreadHolds.Entry entry = holds.get(key);
         if (entry != null) {
-            entry.lease().ensureHeld();
+            try {
+                entry.lease().ensureHeld();
+            } catch (LeaseLostException e) {
+                throw new LeaseLostException(
+                        e.loss(),
+                        "; this thread has not unlocked it, and cannot lock it again until it has. A lost lock needs"
+                                + " its unlock() too: guard that with holdCount() > 0, not with isHeld()");
+            }
             holds.set(key, entry.plus(1));
             return true;
         }
@@ -165,7 +172,7 @@ public final class ThreadLock implements Lock {
         return requireEntry().lease();
     }
 
-    /** The number of unlocks that this thread still owes, also after a loss. */
+    /** The number of unlocks that this thread still owes, also after a loss. Test this before a conditional unlock. */
     public int holdCount() {
         ThreadHolds.Entry entry = holds.get(key);
         return entry == null ? 0 : entry.count();
