@@ -80,6 +80,11 @@ public final class LockSet {
         engine.<E>run(leases, () -> body.run(leases));
     }
 
+    /** As {@link #run}, but tries each name once, and returns false if one of them is held. */
+    public <E extends Exception> boolean tryRun(Body<E> body) throws E, InterruptedException {
+        return tryRun(Duration.ZERO, body);
+    }
+
     /** As {@link #run}, but returns false if the names were not acquired within {@code patience}. */
     public <E extends Exception> boolean tryRun(Duration patience, Body<E> body) throws E, InterruptedException {
         Objects.requireNonNull(body, "body");

@@ -1,6 +1,7 @@
 package dev.mortise.lock;
 
 import com.google.errorprone.annotations.CheckReturnValue;
+import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.internal.engine.Engine;
 import dev.mortise.lock.internal.engine.EngineContext;
@@ -80,6 +81,20 @@ public final class Once {
     }
 
     /**
+     * Returns this work with a body that loses its lease after this long, so that a hung one does not keep other calls
+     * busy; see {@link DistributedLock#holdAtMost}. The limit shortens neither the memory of a success nor the time for
+     * recording it.
+     *
+     * <p>A body that overruns is not stopped, and is not remembered: its call ends in {@link LeaseLostException}. The
+     * next call runs the body again, possibly while the earlier one still runs.
+     *
+     * @throws IllegalArgumentException if {@code most} is not positive
+     */
+    public Once holdAtMost(Duration most) {
+        return new Once(engine, inspection, claims, revocation, name, memory, options.limitedTo(most));
+    }
+
+    /**
      * Runs the body, unless it has succeeded or is running elsewhere. On a store with a {@linkplain
      * dev.mortise.lock.spi.Guarantees#quarantines() quarantine}, the first call after a crash waits for that.
      *
@@ -98,6 +113,7 @@ public final class Once {
         while (true) {
             Inspection.Tried tried = call.reportingFailure(() -> limit.retrying(this::acquire));
             if (tried.lease().isPresent()) {
+                engine.limit(tried.lease().get(), options.holdAtMost());
                 call.acquired(tried.lease().get());
                 return engine.<Outcome, E>call(tried.lease().get(), true, lease -> runAndRemember(lease, body));
             }
@@ -117,13 +133,15 @@ public final class Once {
 
     private Inspection.Tried acquire() throws InterruptedException {
         engine.requireNotClosing();
-        Inspection.Tried tried = inspection.acquireOrFindHolder(lockName(), options);
+        // The claim must outlast the body's limit, because the record replaces it afterwards.
+        LeaseOptions unlimited = new LeaseOptions(options.lease(), Nanos.FOREVER);
+        Inspection.Tried tried = inspection.acquireOrFindHolder(lockName(), unlimited);
         Optional<Holder> overdue = tried.claim().filter(this::isOverdue);
         if (overdue.isEmpty()) {
             return tried;
         }
         revocation.free(lockName(), overdue.get());
-        return inspection.acquireOrFindHolder(lockName(), options);
+        return inspection.acquireOrFindHolder(lockName(), unlimited);
     }
 
     /**

@@ -66,6 +66,11 @@ public final class Permits {
         engine.runIfPresent(Optional.of(acquire()), body);
     }
 
+    /** As {@link #run(LockBody)}, but returns false at once where {@link #tryAcquire()} is empty. */
+    public <E extends Exception> boolean tryRun(LockBody<E> body) throws E, InterruptedException {
+        return tryRun(Duration.ZERO, body);
+    }
+
     /** As {@link #run(LockBody)}, but returns false if no permit was acquired within {@code patience}. */
     public <E extends Exception> boolean tryRun(Duration patience, LockBody<E> body) throws E, InterruptedException {
         Objects.requireNonNull(body, "body");

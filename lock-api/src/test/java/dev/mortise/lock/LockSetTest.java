@@ -64,4 +64,22 @@ class LockSetTest {
         assertThatThrownBy(() -> client.permits("p", 33)).hasMessageContaining("1 to 32");
         assertThatThrownBy(() -> client.permits("p".repeat(510), 2)).hasMessageContaining("more than 512");
     }
+
+    @Test
+    void tryRunWithoutPatienceRunsOrGivesUpAtOnce() throws Exception {
+        List<String> ran = new ArrayList<>();
+        assertThat(client.all("a", "b").tryRun(leases -> ran.add("set"))).isTrue();
+        assertThat(client.permits("p", 1).tryRun(lease -> ran.add("permit"))).isTrue();
+
+        store.acquire(Claim.of("b", "other", Duration.ofSeconds(1)), Duration.ZERO);
+        store.acquire(Claim.of("p#permit-0", "other", Duration.ofSeconds(1)), Duration.ZERO);
+        long start = time.nanoTime();
+        assertThat(client.all("a", "b").tryRun(leases -> ran.add("held set"))).isFalse();
+        assertThat(client.permits("p", 1).tryRun(lease -> ran.add("held permit")))
+                .isFalse();
+
+        assertThat(time.nanoTime()).isEqualTo(start);
+        assertThat(ran).containsExactly("set", "permit");
+        assertThat(store.holders("", 10)).containsOnlyKeys("b", "p#permit-0");
+    }
 }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.Outcome;
 import dev.mortise.lock.RealTime;
@@ -166,6 +167,29 @@ class RecipesOnStoresTest {
         assertThat(inParallel(4, i -> () -> client(i).once("event", LONG).run(LONG, lease -> {})))
                 .containsOnlyOnce(Outcome.RAN)
                 .doesNotContain(Outcome.BUSY);
+    }
+
+    @Test
+    void theLimitOfOnceEndsAHungBodyButNotTheRecord() throws Exception {
+        if (!one.guarantees().outlivesClient()) {
+            assertThat(one.guarantees().whyNoHandover()).isPresent();
+            return;
+        }
+        Duration limit = Duration.ofSeconds(2);
+        assertThat(one.once("prompt", LONG).holdAtMost(limit).run(lease -> {})).isEqualTo(Outcome.RAN);
+
+        assertThatThrownBy(() -> one.once("hung", LONG).holdAtMost(limit).run(hung -> {
+                    // Less than the lease, so that only the limit can free the lock in time.
+                    assertThat(two.once("hung", LONG).run(Duration.ofSeconds(15), lease -> {
+                                assertThat(hung.isHeld()).isFalse();
+                                assertThat(lease.token()).isGreaterThan(hung.token());
+                            }))
+                            .isEqualTo(Outcome.RAN);
+                }))
+                .isInstanceOf(LeaseLostException.class);
+
+        assertThat(one.once("hung", LONG).run(lease -> {})).isEqualTo(Outcome.ALREADY_DONE);
+        assertThat(two.once("prompt", LONG).run(lease -> {})).isEqualTo(Outcome.ALREADY_DONE);
     }
 
     @Test

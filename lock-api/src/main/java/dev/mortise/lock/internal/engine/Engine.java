@@ -111,6 +111,11 @@ public final class Engine {
         return context.api().lease(new DerivedLease(context.api(), identity.name(), identity.token(), parts, release));
     }
 
+    /** See {@link HoldTable#limit}. */
+    public void limit(Lease lease, long nanos) {
+        holds.limit(holdOf(lease), nanos);
+    }
+
     /** Ends the lease without a request. The caller must replace or {@linkplain #undo release} its claim. */
     public Grant stopRenewing(Lease lease) {
         return detachment.end(holdOf(lease));

@@ -71,7 +71,7 @@ final class Hold {
     private volatile long end;
 
     private Grant grant;
-    private final long fixedEnd;
+    private long fixedEnd;
     private final long renewUntil;
     private long deadline;
 
@@ -163,11 +163,16 @@ final class Hold {
 
     /** Whether the confirmed lease lasts for the whole hold, so that its end is no failure of the store. */
     boolean endsAtLimit() {
-        return isLimited() && !needsRenewal();
+        return isLimited() && (end == fixedEnd || !needsRenewal());
     }
 
     long limit() {
         return fixedEnd;
+    }
+
+    void limitTo(long nanos) {
+        fixedEnd = acquiredAt + nanos;
+        end = Nanos.earlier(deadline, fixedEnd);
     }
 
     /** Whether the claim tells a revoke that no renewal extends this hold. It then serves no further turns. */

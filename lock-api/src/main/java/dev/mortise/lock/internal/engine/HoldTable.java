@@ -97,6 +97,19 @@ final class HoldTable {
         }
     }
 
+    /** Ends a hold this long after its start. Until then its claim is renewed as one without a limit. Takes the mutex. */
+    void limit(Hold hold, long nanos) {
+        context.lock();
+        try {
+            if (hold.isActive()) {
+                hold.limitTo(nanos);
+                setAlarm(hold);
+            }
+        } finally {
+            context.unlock();
+        }
+    }
+
     void publishEnd(LockEvent.Kind kind, Hold hold, long remaining) {
         publish(kind, hold, context.now() - hold.acquiredAt(), remaining);
     }
