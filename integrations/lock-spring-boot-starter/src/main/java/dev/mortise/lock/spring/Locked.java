@@ -84,8 +84,9 @@ public @interface Locked {
      * including that of {@link #fenced}, and these still block the next holder. A transaction on another thread, such as
      * that of a returned future, does not roll back, and must check the token itself.
      *
-     * <p>A nested call that re-enters a lock keeps the outer call's limit. The limit cannot be combined with {@link
-     * #onceFor}, {@link #mode} or {@link #permits}.
+     * <p>A nested call that re-enters a lock keeps the outer call's limit. With {@link #onceFor}, a call that overruns
+     * is not remembered, so the next one runs, possibly beside it. The limit cannot be combined with {@link #mode} or {@link
+     * #permits}.
      */
     String holdAtMost() default "";
 

@@ -60,6 +60,12 @@ class HoldAtMostTest extends Applications {
             work.run();
         }
 
+        @Locked(name = "event", key = "#work != null", holdAtMost = "${limit}", onceFor = "1h")
+        @Transactional
+        public void once(Runnable work) {
+            work.run();
+        }
+
         @Locked(name = "report", holdAtMost = "${limit}")
         public CompletableFuture<String> later(CompletableFuture<String> work) {
             return work;
@@ -84,14 +90,24 @@ class HoldAtMostTest extends Applications {
 
     @RealTime
     @ParameterizedTest
-    @CsvSource({"plain,false", "plain,true", "fenced,false", "atMost,false", "atMost,true", "untilDone,false"})
+    @CsvSource({
+        "plain,false",
+        "plain,true",
+        "fenced,false",
+        "atMost,false",
+        "atMost,true",
+        "untilDone,false",
+        "once,false"
+    })
     void anotherInstanceRunsAndTheLateTransactionRollsBack(String method, boolean joins) {
         BiConsumer<Reports, Runnable> call = switch (method) {
             case "plain" -> Reports::plain;
             case "fenced" -> Reports::fenced;
             case "atMost" -> Reports::atMost;
+            case "once" -> Reports::once;
             default -> Reports::untilDone;
         };
+        String name = method.equals("once") ? "event:true#once" : "report";
         Reports first = start(Reports.class, "limit=2s");
         jdbc.execute("CREATE TABLE report (author varchar)");
         starter(DataSourceTransactionManagerAutoConfiguration.class, TransactionAutoConfiguration.class)
@@ -106,7 +122,7 @@ class HoldAtMostTest extends Applications {
                     boolean waits = method.equals("fenced");
                     Runnable hung = () -> call.accept(first, () -> {
                         jdbc.update("INSERT INTO report VALUES ('hung')");
-                        await().atMost(PATIENCE).until(() -> !isHeld("report"));
+                        await().atMost(PATIENCE).until(() -> !isHeld(name));
                         if (!waits) {
                             CompletableFuture.runAsync(second).join();
                         }
@@ -197,11 +213,6 @@ class HoldAtMostTest extends Applications {
         assertThat(runs).hasValue(0);
     }
 
-    static class Once {
-        @Locked(name = "a", holdAtMost = "1m", onceFor = "1h")
-        public void work() {}
-    }
-
     static class Permits {
         @Locked(name = "a", holdAtMost = "1m", permits = 2)
         public void work() {}
@@ -228,7 +239,7 @@ class HoldAtMostTest extends Applications {
     }
 
     @ParameterizedTest
-    @ValueSource(classes = {Once.class, Permits.class, Read.class, Write.class, Zero.class, Negative.class})
+    @ValueSource(classes = {Permits.class, Read.class, Write.class, Zero.class, Negative.class})
     void startUpRefusesALimitThatCannotApply(Class<?> bean) {
         application()
                 .withBean(bean)

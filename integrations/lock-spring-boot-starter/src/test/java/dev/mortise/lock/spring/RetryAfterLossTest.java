@@ -35,6 +35,13 @@ class RetryAfterLossTest extends Applications {
         }
     }
 
+    static class Events {
+        @Locked(name = "event", key = "#id", onceFor = "55m", holdAtMost = "2s")
+        public void handle(int id, Runnable work) {
+            work.run();
+        }
+    }
+
     static class Jobs {
         @Locked(name = "atMost", key = "#id", atMostEvery = "55m")
         public void atMost(int id, Runnable work) {
@@ -149,6 +156,22 @@ class RetryAfterLossTest extends Applications {
         assertThat(booked()).isEqualTo(2);
 
         job.accept(3, attempts(this::loseLease));
+        assertThat(booked()).isOne();
+    }
+
+    @Test
+    void anEventThatOverranRunsAgainAtItsNextDeliveryButNotInARetry() {
+        Events events = start(Events.class);
+        jdbc.execute("CREATE TABLE bookings (n INT)");
+        ((Advised) events)
+                .addAdvice(0, RetryInterceptorBuilder.stateless().maxAttempts(4).build());
+
+        assertThatThrownBy(() -> events.handle(1, attempts(() -> await().until(() -> !isHeld("event:1#once")))))
+                .isInstanceOf(LeaseLostException.class);
+        assertThat(booked()).isOne();
+
+        events.handle(1, attempts());
+        events.handle(1, attempts());
         assertThat(booked()).isOne();
     }
 

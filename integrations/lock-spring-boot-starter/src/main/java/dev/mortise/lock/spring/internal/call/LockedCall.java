@@ -179,7 +179,10 @@ final class LockedCall {
         Outcome outcome = Outcome.RAN;
         try {
             outcome = switch (method.kind()) {
-                case ONCE -> client.once(name, method.interval()).run(method.patience(), body);
+                case ONCE ->
+                    client.once(name, method.interval())
+                            .holdAtMost(method.holdAtMost())
+                            .run(method.patience(), body);
                 case UNTIL_DONE ->
                     client.job(name)
                             .holdAtMost(method.holdAtMost())

@@ -132,8 +132,8 @@ public final class LockedMethod {
         require(locked.permits() >= 0 && locked.permits() <= MOST_PERMITS, "permits must be 1 to " + MOST_PERMITS);
         require(!holdAtMost.isZero(), "holdAtMost must be longer than 0; remove it for no limit");
         require(
-                locked.holdAtMost().isEmpty() || kind == Kind.PLAIN || isJob(),
-                "holdAtMost is for plain locks and jobs; remove it from a method with onceFor, mode or permits");
+                locked.holdAtMost().isEmpty() || kind == Kind.PLAIN || kind == Kind.ONCE || isJob(),
+                "holdAtMost is for plain locks, jobs and onceFor; remove it from a method with mode or permits");
         require(locked.stakes().length < 2, "give only one value for stakes");
         require(
                 !kind.recordsSuccess()
