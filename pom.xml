@@ -73,6 +73,7 @@
 
     <!-- The integrations are compiled against Boot 3.5 and its libraries. The thorough tier also runs them under Boot 4. -->
     <spring-boot.version>3.5.16</spring-boot.version>
+    <spring-boot34.version>3.4.13</spring-boot34.version>
     <spring-boot4.version>4.2.0</spring-boot4.version>
     <spring.version>6.2.19</spring.version>
     <spring-integration.version>6.5.10</spring-integration.version>

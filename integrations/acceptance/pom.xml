@@ -49,6 +49,7 @@
           <systemPropertyVariables>
             <mortise.version>${project.version}</mortise.version>
             <mortise.boot-versions>${spring-boot.version},${spring-boot4.version}</mortise.boot-versions>
+            <mortise.older-boot-version>${spring-boot34.version}</mortise.older-boot-version>
             <mortise.local-repository>${settings.localRepository}</mortise.local-repository>
           </systemPropertyVariables>
         </configuration>

@@ -8,6 +8,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /** Builds fat jars under Boot's parent POM, from the POMs and jars of this build. */
 final class OutsideBuild {
@@ -42,7 +43,9 @@ final class OutsideBuild {
     }
 
     /** Builds a web application of one class, with the starter and further dependencies, each {@code GROUP:ARTIFACT}. */
-    synchronized Path fatJar(String boot, String mainClass, String source, List<String> dependencies) throws Exception {
+    synchronized Path fatJar(
+            String boot, String mainClass, String source, List<String> dependencies, String... mavenOptions)
+            throws Exception {
         Path project = Files.createTempDirectory(folder, boot);
         Files.writeString(
                 Files.createDirectories(project.resolve("src/main/java")).resolve(mainClass + ".java"), source);
@@ -54,7 +57,10 @@ final class OutsideBuild {
                         .replace(
                                 "<!-- DEPENDENCIES -->",
                                 dependencies.stream().map(OutsideBuild::xml).collect(Collectors.joining())));
-        maven.run(project, "-Dmaven.test.skip", "package");
+        maven.run(
+                project,
+                Stream.concat(Stream.of(mavenOptions), Stream.of("-Dmaven.test.skip", "package"))
+                        .toArray(String[]::new));
         return project.resolve("target/outside-1.jar");
     }
 

@@ -3,6 +3,7 @@ package dev.mortise.lock.spring;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockListener;
 import dev.mortise.lock.micrometer.LockMetrics;
+import dev.mortise.lock.spring.internal.MortiseConfigurationException;
 import dev.mortise.lock.spring.internal.MortiseProperties;
 import dev.mortise.lock.spring.internal.actuator.HealthConfiguration;
 import dev.mortise.lock.spring.internal.actuator.LocksEndpoint;
@@ -33,6 +34,7 @@ import org.springframework.context.annotation.Lazy;
 import org.springframework.core.env.Environment;
 import org.springframework.core.type.AnnotatedTypeMetadata;
 import org.springframework.core.type.AnnotationMetadata;
+import org.springframework.util.ClassUtils;
 
 /**
  * Configures a {@link LockClient} from the properties under {@code mortise}, unless the application has one, and one
@@ -99,6 +101,12 @@ public final class MortiseAutoConfiguration {
         @Override
         public void registerBeanDefinitions(AnnotationMetadata metadata, BeanDefinitionRegistry registry) {
             for (String store : new MortiseProperties(environment).storeNames()) {
+                if (!ClassUtils.hasMethod(RootBeanDefinition.class, "setFallback", boolean.class)) {
+                    throw new MortiseConfigurationException(
+                            "mortise.stores needs Spring Boot 3.4 or later",
+                            "Upgrade Spring Boot, or keep all locks in one store, such as that of mortise.uri.",
+                            null);
+                }
                 RootBeanDefinition client = new RootBeanDefinition(MortiseAutoConfiguration.class);
                 client.setUniqueFactoryMethodName("namedClient");
                 client.setTargetType(LockClient.class);

@@ -23,6 +23,7 @@ import java.util.function.Consumer;
 import javax.sql.DataSource;
 import org.jspecify.annotations.Nullable;
 import org.springframework.core.NestedExceptionUtils;
+import org.springframework.util.ClassUtils;
 
 /**
  * The database of a {@link DataSource} bean. Mortise uses a small pool of its own with the bean's settings, because the
@@ -99,13 +100,9 @@ final class DatabaseSource implements StoreSource {
     }
 
     private HikariDataSource copy(HikariDataSource original) {
-        HikariDataSource pool = new HikariDataSource() {
-            /** Follows a password that is rotated at run time. */
-            @Override
-            public Credentials getCredentials() {
-                return original.getCredentials();
-            }
-        };
+        HikariDataSource pool = ClassUtils.hasMethod(HikariDataSource.class, "getCredentials")
+                ? new Hikari6Pool(original)
+                : new FollowingPool(original);
         original.copyStateTo(pool);
         pool.setPoolName("mortise-" + store.dataSource());
         pool.setMaximumPoolSize(store.connections());
@@ -118,6 +115,37 @@ final class DatabaseSource implements StoreSource {
             pool.setMetricRegistry(null);
         }
         return pool;
+    }
+
+    /** Follows a login that is rotated at run time. */
+    private static class FollowingPool extends HikariDataSource {
+        final HikariDataSource original;
+
+        FollowingPool(HikariDataSource original) {
+            this.original = original;
+        }
+
+        @Override
+        public String getUsername() {
+            return original.getUsername();
+        }
+
+        @Override
+        public String getPassword() {
+            return original.getPassword();
+        }
+    }
+
+    /** A class of its own, because HikariCP 5, which Boot 3.2 to 3.4 use, has no {@link Credentials}. */
+    private static final class Hikari6Pool extends FollowingPool {
+        Hikari6Pool(HikariDataSource original) {
+            super(original);
+        }
+
+        @Override
+        public Credentials getCredentials() {
+            return original.getCredentials();
+        }
     }
 
     private static List<@Nullable String> target(DataSource source) throws SQLException {

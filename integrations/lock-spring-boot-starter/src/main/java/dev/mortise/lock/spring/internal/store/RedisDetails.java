@@ -14,13 +14,15 @@ import org.springframework.beans.factory.BeanFactory;
 import org.springframework.boot.autoconfigure.data.redis.RedisConnectionDetails;
 import org.springframework.boot.data.redis.autoconfigure.DataRedisConnectionDetails;
 import org.springframework.boot.ssl.SslBundle;
+import org.springframework.boot.ssl.SslBundles;
+import org.springframework.core.env.Environment;
 import org.springframework.util.ClassUtils;
 import org.springframework.util.StringUtils;
 
 /** Boot's connection details for Redis as a URI of Mortise. Their interface is another in each Boot line. */
 final class RedisDetails {
     private final String uri;
-    private final @Nullable SslBundle bundle;
+    private @Nullable SslBundle bundle;
     private final Map<String, String> options = new HashMap<>();
     private final boolean fromProperties;
 
@@ -31,9 +33,9 @@ final class RedisDetails {
     }
 
     /** Returns null if the application has no such bean. */
-    static @Nullable RedisDetails find(BeanFactory beans) {
+    static @Nullable RedisDetails find(BeanFactory beans, Environment environment) {
         if (isPresent("org.springframework.boot.autoconfigure.data.redis.RedisConnectionDetails")) {
-            return Boot3.find(beans);
+            return Boot3.find(beans, environment);
         }
         return isPresent("org.springframework.boot.data.redis.autoconfigure.DataRedisConnectionDetails")
                 ? Boot4.find(beans)
@@ -97,9 +99,24 @@ final class RedisDetails {
     }
 
     private static final class Boot3 {
-        static @Nullable RedisDetails find(BeanFactory beans) {
+        /** Before Boot 3.5, only the properties say whether to use TLS, even beside a service connection. */
+        private static final boolean HAS_BUNDLE =
+                ClassUtils.hasMethod(RedisConnectionDetails.Standalone.class, "getSslBundle");
+
+        static @Nullable RedisDetails find(BeanFactory beans, Environment environment) {
             var bean = beans.getBeanProvider(RedisConnectionDetails.class).getIfAvailable();
-            return bean == null ? null : servers(bean).login("", bean.getUsername(), bean.getPassword());
+            if (bean == null) {
+                return null;
+            }
+            RedisDetails details = servers(bean).login("", bean.getUsername(), bean.getPassword());
+            String bundle = environment.getProperty("spring.data.redis.ssl.bundle");
+            if (!HAS_BUNDLE
+                    && environment.getProperty("spring.data.redis.ssl.enabled", Boolean.class, bundle != null)) {
+                details.options.put("tls", "true");
+                details.bundle =
+                        bundle == null ? null : beans.getBean(SslBundles.class).getBundle(bundle);
+            }
+            return details;
         }
 
         private static RedisDetails servers(RedisConnectionDetails bean) {
@@ -107,17 +124,21 @@ final class RedisDetails {
             var sentinel = bean.getSentinel();
             if (sentinel != null) {
                 String uri = sentinel(sentinel.getNodes(), address, sentinel.getMaster(), sentinel.getDatabase());
-                return new RedisDetails(bean, uri, sentinel.getSslBundle())
+                return new RedisDetails(bean, uri, HAS_BUNDLE ? sentinel.getSslBundle() : null)
                         .login("sentinel-", sentinel.getUsername(), sentinel.getPassword());
             }
             var cluster = bean.getCluster();
             if (cluster != null) {
                 return new RedisDetails(
-                        bean, several("redis+cluster://", cluster.getNodes(), address), cluster.getSslBundle());
+                        bean,
+                        several("redis+cluster://", cluster.getNodes(), address),
+                        HAS_BUNDLE ? cluster.getSslBundle() : null);
             }
             var one = bean.getStandalone();
             return new RedisDetails(
-                    bean, standalone(one.getHost(), one.getPort(), one.getDatabase()), one.getSslBundle());
+                    bean,
+                    standalone(one.getHost(), one.getPort(), one.getDatabase()),
+                    HAS_BUNDLE ? one.getSslBundle() : null);
         }
     }
 
