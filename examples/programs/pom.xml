@@ -13,7 +13,7 @@
 
   <artifactId>example-programs</artifactId>
   <name>Example programs</name>
-  <description>A paused holder, a fenced API, a checkout, a ride offer, a nightly job, a webhook, an auction and a leader election.</description>
+  <description>A paused holder, a fenced API, a checkout, a ride offer, bookings, a nightly job, a webhook, an auction and a leader election.</description>
 
   <properties>
     <maven.deploy.skip>true</maven.deploy.skip>

@@ -9,6 +9,7 @@ import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.LockBackend;
 import java.lang.reflect.Proxy;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -90,12 +91,13 @@ class ReservationTest {
                 builder(ChangedBackend.declaring(store, features -> features)).build()) {
             assertThatThrownBy(() -> plain.lock("other").tryReserve(TIME))
                     .isInstanceOf(IllegalStateException.class)
-                    .hasMessageContaining("reservation row");
+                    .hasMessageContainingAll("reservation row", "docs/guides/reservation-rows.md");
             assertThatThrownBy(() -> plain.reservation(id)).isInstanceOf(IllegalStateException.class);
             assertThatThrownBy(() -> plain.once("event", TIME))
                     .isInstanceOf(IllegalStateException.class)
-                    .hasMessageContaining("your own data");
+                    .hasMessageContainingAll("your own data", "docs/guides/reservation-rows.md");
         }
+        assertThat(Path.of("../docs/guides/reservation-rows.md")).exists();
     }
 
     @Test

@@ -48,6 +48,10 @@ class EveryStoreTest extends Programs {
         awaitOutput(start(NightlyJob.class, store, "--rounds", "1", "--every", "1s"), "RAN ");
         awaitOutput(start(Leader.class, store), "leading in term");
 
+        String bookings = url(start(Bookings.class, store), "bookings");
+        assertThat(postWhile(RETRY, bookings + "/reserve/1/ride/ann")).isEqualTo("reserved");
+        assertThat(postWhile(RETRY, bookings + "/complete/1/ride/ann")).isEqualTo("completed");
+
         if (kind.equals("redlock") || kind.equals("zookeeper")) {
             for (Class<?> program : List.of(Checkout.class, RideOffer.class, Webhook.class)) {
                 awaitOutput(start(program, store), "error: .*without hand-over");

@@ -72,6 +72,7 @@ class GuidesTest {
         guides.add(Path.of("../../docs/spring.md"));
         guides.add(Path.of("../../docs/using.md"));
         guides.add(Path.of("../../docs/safety.md"));
+        guides.add(Path.of("../../docs/other-libraries.md"));
         for (Path guide : guides) {
             assertThat(JAVA_BLOCK.matcher(Files.readString(guide)).results().map(block -> block.group(1)))
                     .as(guide.toString())
@@ -125,6 +126,21 @@ class GuidesTest {
                     .atMostEvery(Duration.ofMinutes(55), Duration.ZERO, lease -> refreshPrices(lease.token()));
             assertThat(outcome).isEqualTo(server == 0 ? Outcome.RAN : Outcome.ALREADY_DONE);
         }
+    }
+
+    @Test
+    void limitedHandler() throws Exception {
+        for (String event : List.of("1", "1")) {
+            Outcome outcome = locks.once("webhook/" + event, Duration.ofDays(3))
+                    .holdAtMost(Duration.ofMinutes(1))
+                    .run(lease -> handle(event, lease.token()));
+            assertThat(outcome).isNotEqualTo(Outcome.BUSY);
+        }
+        assertThat(ledger).hasSize(1);
+    }
+
+    private void handle(String event, long token) {
+        ledger.add(token);
     }
 
     @Test

@@ -140,11 +140,14 @@ abstract class Programs {
     }
 
     List<String> column(String sql) throws IOException, SQLException {
+        return new Database(databaseFile(), "unused (x)").execute(List.of(), sql);
+    }
+
+    Path databaseFile() throws IOException {
         try (Stream<Path> files = Files.list(data)) {
-            Path file = files.filter(f -> f.getFileName().toString().matches("data-\\w+\\.db"))
+            return files.filter(f -> f.getFileName().toString().matches("data-\\w+\\.db"))
                     .findFirst()
                     .orElseThrow();
-            return new Database(file, "unused (x)").execute(List.of(), sql);
         }
     }
 }

@@ -187,8 +187,8 @@ public final class EngineContext {
         if (!guarantees.outlivesClient()) {
             throw new IllegalStateException(store + " cannot " + purpose + ": "
                     + guarantees.whyNoHandover().orElse("its backend does not declare outlivesClient")
-                    + ". Use Redis, etcd or a database such as jdbc:sqlite for this lock (LockStores.withHandover"
-                    + " selects one), or " + alternative);
+                    + ". Instead, " + alternative + ", as docs/guides/reservation-rows.md shows. Or choose a store with"
+                    + " hand-over that suits your stakes: LockStores.withHandover selects one, such as etcd for HIGH");
         }
     }
 

@@ -1,0 +1,119 @@
+package dev.mortise.examples;
+
+import static dev.mortise.examples.ReservationRows.sql;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import dev.mortise.lock.InMemoryBackend;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.RealTime;
+import dev.mortise.lock.jdbc.PostgresServer;
+import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.Set;
+import javax.sql.DataSource;
+import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.postgresql.ds.PGSimpleDataSource;
+import org.sqlite.SQLiteDataSource;
+
+/** The guide's calls, and each way in which a row ends, by the clocks of both databases. */
+@RealTime
+class ReservationRowsTest {
+    private static final Duration LONG = Duration.ofMinutes(10);
+
+    @AutoClose
+    private final LockClient locks = LockClient.builder(new InMemoryBackend()).build();
+
+    @Test
+    void onSqlite(@TempDir Path folder) throws Exception {
+        SQLiteDataSource dataSource = new SQLiteDataSource();
+        dataSource.setUrl("jdbc:sqlite:" + folder.resolve("app.db"));
+        check(new ReservationRows(locks, dataSource, ReservationRows.SQLITE_CLOCK));
+    }
+
+    @Test
+    void onPostgresql() throws Exception {
+        try (PostgresServer server = new PostgresServer()) {
+            PGSimpleDataSource dataSource = new PGSimpleDataSource();
+            dataSource.setUrl(server.url() + "?user=test");
+            ReservationRows rows = new ReservationRows(locks, dataSource, ReservationRows.POSTGRESQL_CLOCK);
+            check(rows);
+        }
+    }
+
+    private static Set<String> run(DataSource dataSource, String statement) throws SQLException {
+        try (Connection connection = dataSource.getConnection()) {
+            return sql(connection, statement);
+        }
+    }
+
+    private static void check(ReservationRows rows) throws Exception {
+        run(rows.dataSource(), "CREATE TABLE " + ReservationRows.TABLE);
+        run(rows.dataSource(), "CREATE TABLE ledger (entry TEXT PRIMARY KEY)");
+        followsTheGuide(rows);
+        aFailedWorkLeavesNothing(rows);
+        anEndedReservationCannotTouchItsSuccessor(rows);
+        assertThat(run(rows.dataSource(), "SELECT entry FROM ledger"))
+                .containsExactlyInAnyOrder("ride 1", "refund 9", "retried order", "retried event");
+    }
+
+    private static ReservationRows.Work book(String entry) {
+        return db -> sql(db, "INSERT INTO ledger VALUES (?)", entry);
+    }
+
+    private static void followsTheGuide(ReservationRows rows) throws Exception {
+        for (int repeat = 0; repeat < 2; repeat++) {
+            Set<String> names = Set.of("ride/1", "driver/7");
+            boolean reserved = rows.reserve("offer-1", names, Duration.ofMinutes(10));
+
+            // In a later request, on any server:
+            boolean accepted = rows.complete(
+                    "offer-1", names, db -> ReservationRows.sql(db, "INSERT INTO ledger VALUES ('ride 1')"));
+            boolean cancelled = rows.cancel("offer-1", names); // false, because it is completed
+
+            boolean handled = rows.once(
+                    "event/9",
+                    Duration.ofDays(3),
+                    db -> ReservationRows.sql(db, "INSERT INTO ledger VALUES ('refund 9')"));
+
+            assertThat(reserved).isEqualTo(handled).isEqualTo(repeat == 0);
+            assertThat(accepted).isTrue();
+            assertThat(cancelled).isFalse();
+        }
+    }
+
+    private static void aFailedWorkLeavesNothing(ReservationRows rows) throws Exception {
+        ReservationRows.Work failing = db -> {
+            book("half").run(db);
+            throw new ArithmeticException();
+        };
+        assertThat(rows.reserve("1", Set.of("a"), LONG)).isTrue();
+        assertThat(rows.reserve("1", Set.of("a"), LONG))
+                .as("a repeated request")
+                .isTrue();
+        assertThatThrownBy(() -> rows.complete("1", Set.of("a"), failing)).isInstanceOf(ArithmeticException.class);
+        assertThatThrownBy(() -> rows.once("e", LONG, failing)).isInstanceOf(ArithmeticException.class);
+
+        assertThat(rows.complete("1", Set.of("a"), book("retried order"))).isTrue();
+        assertThat(rows.once("e", LONG, book("retried event"))).isTrue();
+    }
+
+    private static void anEndedReservationCannotTouchItsSuccessor(ReservationRows rows) throws Exception {
+        Set<String> both = Set.of("b", "c");
+        assertThat(rows.reserve("2", both, Duration.ofMillis(50))).isTrue();
+        await().until(() -> rows.reserve("3", Set.of("b"), LONG));
+        assertThat(rows.complete("2", both, book("expired"))).isFalse();
+        assertThat(rows.cancel("2", both)).isTrue();
+        assertThat(rows.reserve("4", both, LONG)).isFalse();
+
+        assertThat(rows.cancel("3", Set.of("b"))).isTrue();
+        assertThat(rows.complete("3", Set.of("b"), book("cancelled"))).isFalse();
+        assertThat(rows.reserve("5", both, LONG)).isTrue();
+        assertThat(rows.complete("5", Set.of("b"), book("one of two"))).isFalse();
+    }
+}
