@@ -53,7 +53,24 @@
         </property>
       </activation>
       <dependencies>
+        <!-- For the rolling change. -->
+        <dependency>
+          <groupId>dev.mortise</groupId>
+          <artifactId>lock-shedlock</artifactId>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>dev.mortise</groupId>
+          <artifactId>lock-redis</artifactId>
+          <scope>test</scope>
+        </dependency>
         <!-- For the test's Redis server. -->
+        <dependency>
+          <groupId>dev.mortise</groupId>
+          <artifactId>lock-redis</artifactId>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
         <dependency>
           <groupId>dev.mortise</groupId>
           <artifactId>lock-api</artifactId>

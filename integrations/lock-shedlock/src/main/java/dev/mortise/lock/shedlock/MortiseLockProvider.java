@@ -25,7 +25,8 @@ import net.javacrumbs.shedlock.core.SimpleLock;
  *
  * <p>Otherwise it skips wherever ShedLock's JDBC provider does. For that, the end of each run raises the mark too.
  *
- * <p>Instances that use another provider are not excluded, so switch all of them together.
+ * <p>Instances that use another provider are not excluded. For a rolling change, take both locks during one deployment,
+ * as {@code docs/other-libraries.md} shows.
  */
 public final class MortiseLockProvider implements ExtensibleLockProvider {
     private final LockClient client;
