@@ -14,7 +14,8 @@ import java.util.concurrent.TimeoutException;
 import javax.sql.DataSource;
 
 /**
- * Reservations as rows of the application's database, with locks in any store. After an exception, repeat the call.
+ * Reservations as rows of the application's database, with locks in any store.
+ * A call throws {@link TimeoutException} if other calls keep its names locked for 2 s.
  *
  * @param clock a query for the database's time in milliseconds
  */
@@ -37,13 +38,13 @@ record ReservationRows(LockClient locks, DataSource dataSource, String clock) {
 
     /** Reserves all names for this id, or none. Returns false if one is reserved or completed. */
     boolean reserve(String id, Set<String> names, Duration time) throws Exception {
-        return change(names, (db, now) -> sql(db, OPEN, id, now).equals(names) || take(db, id, names, now, time));
+        return change(names, (db, now) -> isOpen(db, id, names, now) || take(db, id, names, now, time));
     }
 
     /** Runs the work, and keeps the names for good. Returns false if the reservation has expired or was cancelled. */
     boolean complete(String id, Set<String> names, Work work) throws Exception {
         return change(names, (db, now) -> {
-            if (sql(db, OPEN, id, now).equals(names)) {
+            if (isOpen(db, id, names, now)) {
                 work.run(db);
                 for (String name : names) {
                     sql(db, "UPDATE reservations SET state = 'completed' WHERE name = ?", name);
@@ -53,11 +54,13 @@ record ReservationRows(LockClient locks, DataSource dataSource, String clock) {
         });
     }
 
-    /** Frees the names that this id has reserved. Returns false if it was completed. */
+    /** Frees the names, if this id still has them. Returns false if it was completed. */
     boolean cancel(String id, Set<String> names) throws Exception {
         return change(names, (db, now) -> {
-            for (String name : names) {
-                sql(db, "DELETE FROM reservations WHERE name = ? AND id = ? AND state = 'open'", name, id);
+            if (isOpen(db, id, names, now)) {
+                for (String name : names) {
+                    sql(db, "DELETE FROM reservations WHERE name = ?", name);
+                }
             }
             return sql(db, COMPLETED, id).isEmpty();
         });
@@ -86,6 +89,14 @@ record ReservationRows(LockClient locks, DataSource dataSource, String clock) {
                 return change.apply(db, now);
             });
         }
+    }
+
+    private static boolean isOpen(Connection db, String id, Set<String> names, long now) throws SQLException {
+        Set<String> reserved = sql(db, OPEN, id, now);
+        if (!reserved.isEmpty() && !reserved.equals(names)) {
+            throw new IllegalArgumentException("the reservation " + id + " has other names; pass " + reserved);
+        }
+        return !reserved.isEmpty();
     }
 
     private static boolean take(Connection db, String id, Set<String> names, long now, Duration time)

@@ -114,6 +114,8 @@ class ReservationRowsTest {
         assertThat(rows.cancel("3", Set.of("b"))).isTrue();
         assertThat(rows.complete("3", Set.of("b"), book("cancelled"))).isFalse();
         assertThat(rows.reserve("5", both, LONG)).isTrue();
-        assertThat(rows.complete("5", Set.of("b"), book("one of two"))).isFalse();
+        assertThatThrownBy(() -> rows.complete("5", Set.of("b"), book("one of two")))
+                .hasMessageContaining("other names");
+        assertThatThrownBy(() -> rows.cancel("5", Set.of("b"))).hasMessageContaining("other names");
     }
 }
