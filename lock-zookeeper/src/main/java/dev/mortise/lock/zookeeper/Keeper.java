@@ -15,7 +15,7 @@ import java.util.concurrent.TimeUnit;
 final class Keeper {
     private static final Logger LOG = System.getLogger("dev.mortise.lock.zookeeper");
 
-    private final ScheduledExecutorService keeper;
+    private final ScheduledExecutorService scheduler;
     private final Settings settings;
     private final Sessions sessions;
     private final Claims claims;
@@ -31,9 +31,9 @@ final class Keeper {
         ScheduledThreadPoolExecutor one =
                 new ScheduledThreadPoolExecutor(1, Threads.factory("mortise-zookeeper-keeper"));
         one.setRemoveOnCancelPolicy(true);
-        keeper = one;
+        scheduler = one;
         long each = Math.max(5_000_000, Math.min(settings.shortest() / 10, 100_000_000));
-        Object unused = keeper.scheduleWithFixedDelay(this::maintain, each, each, TimeUnit.NANOSECONDS);
+        Object unused = scheduler.scheduleWithFixedDelay(this::maintain, each, each, TimeUnit.NANOSECONDS);
     }
 
     /** Deletes expired claims and unused containers, keeps waiters' sessions proved, and closes unused sessions. */
@@ -82,7 +82,7 @@ final class Keeper {
     }
 
     void close() {
-        keeper.shutdownNow();
+        scheduler.shutdownNow();
         sessions.connected().ifPresent(containers::removeAll);
     }
 }

@@ -224,7 +224,7 @@ final class QueueEntry {
 
     Grant granted(Session session) throws StoreFailure {
         long length = session.grantedLeaseNanos();
-        long since = session.proof().promise(sent, length);
+        long since = session.proof().recordLeaseStart(sent, length);
         return state.grant(since, length);
     }
 

@@ -169,7 +169,7 @@ final class RenewalBatch {
         private void collectResults(Reply write, Deadline limit, List<Grant> live, List<Grant> ended)
                 throws InterruptedException {
             long length = session.grantedLeaseNanos();
-            long since = session.proof().promise(write.sent(), length);
+            long since = session.proof().recordLeaseStart(write.sent(), length);
             for (int i = 0; i < grants.size(); i++) {
                 ClaimState state = states.get(i);
                 Grant grant = grants.get(i);

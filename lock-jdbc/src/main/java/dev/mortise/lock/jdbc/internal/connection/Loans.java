@@ -21,7 +21,7 @@ final class Loans {
     private static final long LOAN_MILLIS = 100;
 
     private final ScheduledExecutorService timer;
-    private final Set<PreparedConnection> running = new HashSet<>();
+    private final Set<PreparedConnection> borrowed = new HashSet<>();
     private final Deque<PreparedConnection> idle = new ArrayDeque<>();
 
     Loans(ScheduledExecutorService timer) {
@@ -32,7 +32,7 @@ final class Loans {
     synchronized void begin(PreparedConnection db) {
         try {
             Future<?> unused = timer.schedule(() -> end(db), LOAN_MILLIS, TimeUnit.MILLISECONDS);
-            running.add(db);
+            borrowed.add(db);
         } catch (RejectedExecutionException closed) {
             // Without a loan, the connection goes back to the pool after this call.
         }
@@ -44,7 +44,7 @@ final class Loans {
 
     /** Keeps a healthy connection for the next call. Returns false if its loan has ended. */
     synchronized boolean keep(PreparedConnection db) {
-        if (running.contains(db)) {
+        if (borrowed.contains(db)) {
             idle.push(db);
             return true;
         }
@@ -55,7 +55,7 @@ final class Loans {
     void endAll() {
         List<PreparedConnection> all;
         synchronized (this) {
-            all = List.copyOf(running);
+            all = List.copyOf(borrowed);
         }
         all.forEach(this::end);
     }
@@ -63,7 +63,7 @@ final class Loans {
     private void end(PreparedConnection db) {
         boolean wasIdle;
         synchronized (this) {
-            running.remove(db);
+            borrowed.remove(db);
             wasIdle = idle.remove(db);
         }
         if (wasIdle) {

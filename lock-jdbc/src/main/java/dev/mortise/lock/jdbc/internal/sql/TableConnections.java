@@ -177,7 +177,7 @@ public final class TableConnections {
             // The pause below is 0.5 to 1.5 times the delay, so that clients do not retry in step.
             long least = Math.min(
                     dialect.errors().minRetryNanos(), context.callTimeout().toNanos() / 2);
-            if (limit(call) <= least || call.deadline.isOver()) {
+            if (statementTimeoutNanos(call) <= least || call.deadline.isOver()) {
                 throw Failures.of(dialect, operation, busy.cause, false);
             }
             call.deadline.pause(delay / 2 + ThreadLocalRandom.current().nextLong(delay));
@@ -226,11 +226,11 @@ public final class TableConnections {
             if (closed) {
                 throw Failures.closed(dialect.store(), operation);
             }
-            db = source.borrow(limit(call));
-            db.session.limit(limit(call));
+            db = source.borrow(statementTimeoutNanos(call));
+            db.session.limit(statementTimeoutNanos(call));
             // Allow half the remaining time, so that the database reports a lock timeout before the client times out.
             db.lockWaitMillis = dialect.statements().limitsWaits()
-                    ? Math.min(LONGEST_WAIT_MILLIS, Math.max(1, limit(call) / 2_000_000))
+                    ? Math.min(LONGEST_WAIT_MILLIS, Math.max(1, statementTimeoutNanos(call) / 2_000_000))
                     : 0;
             sent = true;
             T result;
@@ -275,8 +275,8 @@ public final class TableConnections {
         }
     }
 
-    /** The time limit of the next statement; positive. */
-    private long limit(Call call) {
+    /** For the next statement; positive. */
+    private long statementTimeoutNanos(Call call) {
         return Math.max(1, call.deadline.part(context.callTimeout()).left());
     }
 

@@ -300,7 +300,7 @@ public final class Acquisition {
             // Later votes of this round must not decide it again.
             int number = ++round;
             disarm.run();
-            return () -> round(number, !tally.tooFar());
+            return () -> round(number, !tally.tokenTooFarAhead());
         }
         if (tally.voters() < majority) {
             return tally.voters() + left >= majority
@@ -326,7 +326,7 @@ public final class Acquisition {
         if (tally.held() > 0) {
             return refuse(tally);
         }
-        if (tally.tooFar()) {
+        if (tally.tokenTooFarAhead()) {
             return fail(
                     "a majority of the servers rejected the proposed token as too far ahead of their clocks",
                     "compare the clocks of servers and clients");

@@ -39,7 +39,7 @@ final class SplitVote {
             passing |=
                     elapsed - firstSeen.computeIfAbsent(rival, any -> elapsed) < Math.max(LASTING_NANOS, 4 * roundTime);
         }
-        return passing && !tally.tooFar() && elapsed < budget / 2;
+        return passing && !tally.tokenTooFarAhead() && elapsed < budget / 2;
     }
 
     long nextPause(long roundTime) {

@@ -26,7 +26,7 @@ final class Tally {
     private int held;
     private int behind;
     private int garbage;
-    private boolean tooFar;
+    private boolean tokenTooFarAhead;
 
     /**
      * Counts the votes.
@@ -83,7 +83,7 @@ final class Tally {
             case STALE, TOO_FAR -> behind++;
             case NOT_READY, NO_MEMORY, OTHER_TERMS -> {}
         }
-        tooFar |= vote.answer() == Answer.TOO_FAR;
+        tokenTooFarAhead |= vote.answer() == Answer.TOO_FAR;
         if (vote.answer().votes() && vote.answer() != Answer.TOO_FAR && vote.restMillis() >= 0) {
             rests[knownRests++] = vote.restMillis();
         }
@@ -122,8 +122,8 @@ final class Tally {
         return ok + held + behind + garbage;
     }
 
-    boolean tooFar() {
-        return tooFar;
+    boolean tokenTooFarAhead() {
+        return tokenTooFarAhead;
     }
 
     /** Returns the owner's token that most servers have, and the number of those servers; null if there is none. */

@@ -109,7 +109,7 @@ public record RuleTest(Method method, Trials.Body trial) {
             case R7_11 -> Method.TRIAL.with(LostResponses::test);
             case R7_12 -> Method.TRIAL.with(Resends::test);
             case R7_14 -> Method.TRIAL.with(Heirs::test);
-            case R7_15 -> Method.TRIAL.with(ConcurrentCalls::test);
+            case R7_15 -> Method.TRIAL.with(ConcurrentCalls::eachGetsItsOwnResult);
             case R8_1 -> Method.ROUTINE.with(RestartTrials::waitOutlastsOutages);
             case R8_2 -> Method.ROUTINE.with(RestartTrials::rollingRestart);
             case R8_3 -> Method.ROUTINE.with(NetworkTrials::simultaneousTries);

@@ -128,7 +128,7 @@ public final class RawPlayer {
                     play(step);
                 }
                 if (scenario.find(Kind.WATCH).isPresent() && step.kind() != Kind.LOSE && hold == null) {
-                    watch((step.client() + history.events().size())
+                    readHoldersAndMarks((step.client() + history.events().size())
                             % observer.clients().size());
                 }
                 before = step;
@@ -153,7 +153,7 @@ public final class RawPlayer {
                 .toList();
     }
 
-    private void watch(int client) {
+    private void readHoldersAndMarks(int client) {
         for (String name : usedNames()) {
             observer.holder(client, name);
             observer.readMark(client, name);

@@ -114,10 +114,10 @@ public final class SessionProof {
     }
 
     /**
-     * Returns the start of a lease: no later than {@code sent}, and early enough for the lease to end by the proved
+     * Records a lease, and returns its start: no later than {@code sent}, and early enough for the lease to end by the proved
      * end.
      */
-    public synchronized long promise(long sent, long length) {
+    public synchronized long recordLeaseStart(long sent, long length) {
         long since = Nanos.earlier(sent, Nanos.earlier(end, resumedEnd.orElse(end)) - length);
         promised = Nanos.later(promised, since + length);
         return since;

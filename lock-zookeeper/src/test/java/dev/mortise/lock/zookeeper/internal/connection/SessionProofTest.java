@@ -262,10 +262,10 @@ class SessionProofTest extends VirtualTimeProperty {
     void shorterTimeoutWaitsForTheHoldersDeadline() {
         SessionProof proof = new SessionProof(100, 1);
         proof.opened(0, 40_000);
-        assertThat(proof.promise(0, 20_000)).isZero();
+        assertThat(proof.recordLeaseStart(0, 20_000)).isZero();
         assertThat(proof.mayResume(19_999)).isFalse();
         assertThat(proof.mayResume(20_000)).isTrue();
-        assertThat(proof.promise(10_000, 20_000))
+        assertThat(proof.recordLeaseStart(10_000, 20_000))
                 .as("a renewal that was already answered")
                 .isZero();
         proof.resumed(14_000, 6_000);
@@ -276,14 +276,14 @@ class SessionProofTest extends VirtualTimeProperty {
     void secondHandleLowersTheTimeoutButDoesNotStopRenewals() {
         SessionProof proof = new SessionProof(100, 1);
         proof.opened(0, 40_000);
-        proof.promise(0, 20_000);
+        proof.recordLeaseStart(0, 20_000);
         assertThat(proof.mayShorten(13_999, 6_000)).isFalse();
         assertThat(proof.mayShorten(14_000, 6_000)).isTrue();
         assertThat(proof.end()).isEqualTo(20_000);
         proof.answered(19_000, 19_010, true);
         proof.answered(19_110, 19_120, true);
         proof.answered(19_130, 19_140, true);
-        assertThat(proof.promise(19_130, 3_000)).isEqualTo(19_130);
+        assertThat(proof.recordLeaseStart(19_130, 3_000)).isEqualTo(19_130);
         assertThat(proof.end()).isEqualTo(25_000);
     }
 }

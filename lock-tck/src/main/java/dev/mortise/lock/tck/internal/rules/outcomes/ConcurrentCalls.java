@@ -32,7 +32,7 @@ public final class ConcurrentCalls extends OutcomeTrial {
         this.faults = faults;
     }
 
-    public static int test(Trial trial) throws Exception {
+    public static int eachGetsItsOwnResult(Trial trial) throws Exception {
         return new ConcurrentCalls(trial, trial.faults()).rounds();
     }
 
