@@ -97,9 +97,11 @@ public final class DistributedLock {
 
     /**
      * Returns this lock with leases that last this long in total, through any number of {@linkplain Lease#detach()
-     * hand-overs}, and whether or not a process is alive to renew them. It equals
-     * {@code withLease(total).holdAtMost(total)}. You need not keep the {@link Lease}: only a release or {@link
-     * LockClient#close()} ends the hold early.
+     * hand-overs}. It equals {@code withLease(total).holdAtMost(total)}. You need not keep the {@link Lease}, but a release
+     * or {@link LockClient#close()} ends the hold early.
+     *
+     * <p>On a store with hand-over, the hold outlasts a crash of its process. On ZooKeeper it ends with that process's
+     * session instead, however much time remains.
      *
      * @throws IllegalArgumentException as {@link #withLease}
      */
@@ -118,7 +120,7 @@ public final class DistributedLock {
      * @return the lease, or empty if the lock is held
      */
     public Optional<Lease> tryAcquire() throws InterruptedException {
-        return engine.acquire(name, options(), false, 0);
+        return engine.tryOnce(name, options());
     }
 
     /**
@@ -127,12 +129,12 @@ public final class DistributedLock {
      * @return the lease, or empty if the lock was held all that time
      */
     public Optional<Lease> tryAcquire(Duration patience) throws InterruptedException {
-        return engine.acquire(name, options(), true, LeaseOptions.patience(patience));
+        return engine.acquire(name, options(), LeaseOptions.patience(patience));
     }
 
     /** Waits until the lock is free, unless the store stays unavailable for the outage limit. */
     public Lease acquire() throws InterruptedException {
-        return engine.acquire(name, options(), true, Nanos.FOREVER)
+        return engine.acquire(name, options(), Nanos.FOREVER)
                 .orElseThrow(() -> new IllegalStateException(
                         "timed out after 73 years waiting to acquire " + Claim.printable(name)));
     }

@@ -47,6 +47,12 @@ import java.util.function.Supplier;
 public final class Job {
     private static final Logger LOG = System.getLogger("dev.mortise.lock");
     private static final Instant LATEST = Instant.parse("9999-12-31T23:59:59Z");
+    private static final long NO_PATIENCE = 0;
+
+    private enum Marking {
+        BEFORE_BODY,
+        AFTER_BODY
+    }
 
     private final Engine engine;
     private final EngineContext context;
@@ -88,7 +94,7 @@ public final class Job {
      */
     public <E extends Exception> Outcome untilDone(Instant slot, Duration patience, LockBody<E> body)
             throws E, InterruptedException {
-        return run(due(slot), patience, false, body);
+        return run(due(slot), patience, Marking.AFTER_BODY, body);
     }
 
     /**
@@ -97,7 +103,7 @@ public final class Job {
      */
     public <E extends Exception> Outcome atMostOnce(Instant slot, Duration patience, LockBody<E> body)
             throws E, InterruptedException {
-        return run(due(slot), patience, true, body);
+        return run(due(slot), patience, Marking.BEFORE_BODY, body);
     }
 
     /**
@@ -106,7 +112,7 @@ public final class Job {
      */
     public <E extends Exception> Outcome untilDoneEvery(Duration interval, Duration patience, LockBody<E> body)
             throws E, InterruptedException {
-        return run(due(interval), patience, false, body);
+        return run(due(interval), patience, Marking.AFTER_BODY, body);
     }
 
     /**
@@ -115,7 +121,7 @@ public final class Job {
      */
     public <E extends Exception> Outcome atMostEvery(Duration interval, Duration patience, LockBody<E> body)
             throws E, InterruptedException {
-        return run(due(interval), patience, true, body);
+        return run(due(interval), patience, Marking.BEFORE_BODY, body);
     }
 
     /** As {@link #atMostOnce} without patience, but returns the lease for you to close, or empty to skip the job. */
@@ -150,15 +156,30 @@ public final class Job {
     /**
      * A call is due while the mark is at most {@code from}.
      *
-     * @param interval in milliseconds; negative for a slot
+     * @param interval in milliseconds, or {@link #SLOT}
      */
     private record Due(long from, long interval) {
+        static final long SLOT = -1;
+
+        static Due slot(Instant slot) {
+            return new Due(slot.toEpochMilli() - 1, SLOT);
+        }
+
         boolean isSlot() {
-            return interval < 0;
+            return interval == SLOT;
+        }
+
+        /** Whether the call respects the mark without moving it. */
+        boolean keepsMark() {
+            return interval == 0;
         }
 
         Marks.Step step(long now) {
-            return new Marks.Step(from, isSlot() ? from + 1 : interval == 0 ? from : Math.max(from, now) + interval);
+            if (isSlot()) {
+                long slotMillis = from + 1;
+                return new Marks.Step(from, slotMillis);
+            }
+            return new Marks.Step(from, keepsMark() ? from : Math.max(from, now) + interval);
         }
 
         /** The step after a run that began at {@code start}. */
@@ -173,7 +194,7 @@ public final class Job {
             throw new IllegalArgumentException(
                     "slot must be after 1970-01-01T00:00:00Z and before the year 10000: " + slot);
         }
-        return new Due(slot.toEpochMilli() - 1, -1);
+        return Due.slot(slot);
     }
 
     /** Judged at the start of the call, so that a caller never repeats a run that began while it waited. */
@@ -184,13 +205,13 @@ public final class Job {
     /** The lease is present if the outcome is {@link Outcome#RAN}. */
     private record Admission(Outcome outcome, Optional<Lease> lease) {}
 
-    private <E extends Exception> Outcome run(Due due, Duration patience, boolean markFirst, LockBody<E> body)
+    private <E extends Exception> Outcome run(Due due, Duration patience, Marking marking, LockBody<E> body)
             throws E, InterruptedException {
         Objects.requireNonNull(body, "body");
-        Admission admission = admit(due, LeaseOptions.patience(patience), markFirst);
+        Admission admission = admit(due, LeaseOptions.patience(patience), marking);
         if (admission.lease().isPresent()) {
             Marks.Step step = due.completed(marks.wallMillis());
-            boolean records = !markFirst && !step.onlyChecks();
+            boolean records = marking == Marking.AFTER_BODY && !step.onlyChecks();
             JobEvent.Kind result = JobEvent.Kind.FAILED;
             try {
                 engine.<Boolean, E>call(admission.lease().get(), records, lease -> {
@@ -210,7 +231,7 @@ public final class Job {
 
     /** Marks the run as started and returns its lease, or empty if it is to be skipped. */
     private Optional<Lease> start(Due due) throws InterruptedException {
-        Optional<Lease> lease = admit(due, 0, true).lease();
+        Optional<Lease> lease = admit(due, NO_PATIENCE, Marking.BEFORE_BODY).lease();
         lease.ifPresent(unused -> publish(JobEvent.Kind.STARTED));
         return lease;
     }
@@ -220,11 +241,11 @@ public final class Job {
     }
 
     /** Reports every result but a run, whose end only the caller knows. */
-    private Admission admit(Due due, long nanos, boolean markFirst) throws InterruptedException {
+    private Admission admit(Due due, long nanos, Marking marking) throws InterruptedException {
         ReportedCall call = new ReportedCall(engine, name);
         Admission admission;
         try {
-            admission = call.reportingFailure(() -> awaitAdmission(due, nanos, markFirst));
+            admission = call.reportingFailure(() -> awaitAdmission(due, nanos, marking));
         } catch (RuntimeException e) {
             publish(JobEvent.Kind.FAILED);
             throw e;
@@ -241,10 +262,10 @@ public final class Job {
     }
 
     /** Reads the mark first, so that the late callers of a finished run never take the lock. */
-    private Admission awaitAdmission(Due due, long nanos, boolean markFirst) throws InterruptedException {
+    private Admission awaitAdmission(Due due, long nanos, Marking marking) throws InterruptedException {
         marks.requireSupported(name);
         Patience patience = new Patience(context, nanos);
-        Patience retries = new Patience(context, Math.max(nanos, due.interval() == 0 ? 0 : context.callTimeout()));
+        Patience retries = new Patience(context, Math.max(nanos, due.keepsMark() ? 0 : context.callTimeout()));
         boolean over = false;
         while (retries.retrying(() -> marks.isDue(name, due.step(marks.wallMillis())))) {
             if (over) {
@@ -257,7 +278,7 @@ public final class Job {
                     : retries.retrying(() -> inspection.acquireOrFindHolder(name, options))
                             .lease();
             if (lease.isPresent()) {
-                return keepIfDue(lease.get(), due.step(marks.wallMillis()), markFirst);
+                return keepIfDue(lease.get(), due.step(marks.wallMillis()), marking);
             }
             // The holder may be a late caller of the previous slot, or this caller's own request that got no response.
             Patience limit = due.isSlot() || retries.hasFailed() ? retries : patience;
@@ -269,13 +290,14 @@ public final class Job {
         return new Admission(Outcome.ALREADY_DONE, Optional.empty());
     }
 
-    private Admission keepIfDue(Lease lease, Marks.Step step, boolean mark) throws InterruptedException {
+    private Admission keepIfDue(Lease lease, Marks.Step step, Marking marking) throws InterruptedException {
         boolean keep = false;
         try {
             // A closing client must not use up a slot that another server can run.
             engine.requireNotClosing();
-            Supplier<Boolean> isDue =
-                    mark && !step.onlyChecks() ? marks.setter(name, step) : () -> marks.isDue(name, step);
+            Supplier<Boolean> isDue = marking == Marking.BEFORE_BODY && !step.onlyChecks()
+                    ? marks.setter(name, step)
+                    : () -> marks.isDue(name, step);
             if (!within(lease.remaining()).retrying(isDue::get)) {
                 return new Admission(Outcome.ALREADY_DONE, Optional.empty());
             }

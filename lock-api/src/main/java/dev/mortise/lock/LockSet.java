@@ -96,7 +96,9 @@ public final class LockSet {
     }
 
     /**
-     * Reserves all names for this long, or none of them. It tries each name once.
+     * Reserves all names for this long, or none of them. It tries each name once, and does not wait for a holder. It does
+     * wait for a {@linkplain dev.mortise.lock.spi.Guarantees#quarantines() quarantine}, which lasts about one lease after a
+     * crash on etcd.
      *
      * @return empty if a name is held or reserved
      * @throws IllegalStateException if the store has no hand-over
@@ -134,7 +136,7 @@ public final class LockSet {
             try {
                 for (String name : names) {
                     long left = patience == Nanos.FOREVER ? patience : Math.max(0, end - context.now());
-                    Optional<Lease> lease = engine.acquire(name, options, true, left);
+                    Optional<Lease> lease = engine.acquire(name, options, left);
                     if (lease.isEmpty()) {
                         return Optional.empty();
                     }

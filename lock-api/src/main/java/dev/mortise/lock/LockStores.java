@@ -108,7 +108,7 @@ public final class LockStores implements AutoCloseable {
      * {@code at} would choose another store for these stakes.
      */
     public LockClient withHandover(Stakes stakes) {
-        return choose(stakes, true);
+        return choose(stakes, /* handover= */ true);
     }
 
     /**
@@ -120,7 +120,7 @@ public final class LockStores implements AutoCloseable {
      * @throws LockStoreException if the chosen store cannot be used; there is no fallback to another
      */
     public LockClient at(Stakes stakes) {
-        return choose(stakes, false);
+        return choose(stakes, /* handover= */ false);
     }
 
     private static boolean suffices(Guarantees has, Stakes stakes, boolean handover) {

@@ -105,7 +105,10 @@ public final class Once {
         return run(Duration.ZERO, body);
     }
 
-    /** As {@link #run(LockBody)}, but waits for at most {@code patience} while the body runs elsewhere. */
+    /**
+     * As {@link #run(LockBody)}, but waits for at most {@code patience} while the body runs elsewhere. The wait for a
+     * quarantine can exceed that patience.
+     */
     public <E extends Exception> Outcome run(Duration patience, LockBody<E> body) throws E, InterruptedException {
         Objects.requireNonNull(body, "body");
         Patience limit = new Patience(context, LeaseOptions.patience(patience));
@@ -115,7 +118,7 @@ public final class Once {
             if (tried.lease().isPresent()) {
                 engine.limit(tried.lease().get(), options.holdAtMost());
                 call.acquired(tried.lease().get());
-                return engine.<Outcome, E>call(tried.lease().get(), true, lease -> runAndRemember(lease, body));
+                return engine.<Outcome, E>callRecording(tried.lease().get(), lease -> runAndRemember(lease, body));
             }
             if (tried.claim()
                     .filter(claim -> Owners.is(claim.owner(), Owners.State.DONE))

@@ -78,7 +78,7 @@ final class Recipes {
                 engine,
                 threadHolds,
                 ThreadHolds.Key.reentrant(name),
-                patience -> engine.acquire(name, options, true, patience));
+                patience -> engine.acquire(name, options, patience));
     }
 
     Permits permits(String name, int count, LeaseOptions options) {

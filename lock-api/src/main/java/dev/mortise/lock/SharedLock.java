@@ -85,12 +85,12 @@ public final class SharedLock implements ReadWriteLock {
 
     /** Returns a reader's lease, which is not bound to a thread and is not reentrant. */
     public Optional<Lease> tryAcquireRead(Duration patience) throws InterruptedException {
-        return acquire(LeaseOptions.patience(patience), false);
+        return acquire(LeaseOptions.patience(patience), /* write= */ false);
     }
 
     /** Returns a writer's lease, which is not bound to a thread and is not reentrant. */
     public Optional<Lease> tryAcquireWrite(Duration patience) throws InterruptedException {
-        return acquire(LeaseOptions.patience(patience), true);
+        return acquire(LeaseOptions.patience(patience), /* write= */ true);
     }
 
     @Override
@@ -98,7 +98,7 @@ public final class SharedLock implements ReadWriteLock {
         return new ThreadLock(engine, holds, key("read"), patience -> {
             ThreadHolds.Entry writer = holds.get(key("write"));
             return writer == null
-                    ? acquire(patience, false)
+                    ? acquire(patience, /* write= */ false)
                     : newCall().acquire(() -> downgrade(writer.lease(), patience));
         });
     }
@@ -110,7 +110,7 @@ public final class SharedLock implements ReadWriteLock {
                 throw new IllegalStateException("this thread holds the read lock of '" + Claim.printable(permits.name())
                         + "', so it would wait for itself; unlock it first, or take the write lock from the start");
             }
-            return acquire(patience, true);
+            return acquire(patience, /* write= */ true);
         });
     }
 
@@ -155,7 +155,7 @@ public final class SharedLock implements ReadWriteLock {
                         ? reader
                         : permits.collect(1, patience, passage)
                                 .map(one ->
-                                        room.add(passage.gate(), one.iterator().next(), true));
+                                        room.add(passage.gate(), one.iterator().next(), /* open= */ true));
             });
         } finally {
             room.leave();
@@ -169,9 +169,9 @@ public final class SharedLock implements ReadWriteLock {
         ReadPermits.Room room = readers.arrive(permits.name());
         try {
             while (true) {
-                Optional<Leases> permit = patience.retrying(() -> permits.tryAcquire(1, false));
+                Optional<Leases> permit = patience.retrying(() -> permits.tryAcquire(1, /* spare= */ false));
                 if (permit.isPresent() || patience.isOver()) {
-                    return permit.map(one -> room.add(writer, one.iterator().next(), false));
+                    return permit.map(one -> room.add(writer, one.iterator().next(), /* open= */ false));
                 }
                 patience.pause();
             }

@@ -19,6 +19,7 @@ import java.util.function.Consumer;
  *   <li>{@link #release(Claim, Claim, Consumer)} only saves a request, and {@link #serverVersions} only informs the kit's
  *       report.
  *   <li><b>Only a store with sessions</b> or shared leases needs the hooks {@link #detached} and {@link #quarantined}.
+ *   <li>{@code toString} names a backend in logs and errors, if it was not opened by URI. It must contain no secret.
  * </ul>
  *
  * <p>{@link dev.mortise.lock.LockClient} implements deadlines, renewal, local queues, loss notification and cleanup for

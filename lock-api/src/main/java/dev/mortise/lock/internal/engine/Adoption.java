@@ -120,7 +120,7 @@ final class Adoption {
             return;
         }
         long now = context.now();
-        Hold hold = new Hold(grant, context.tokens(), 0, holdAtMost, now, caller, true);
+        Hold hold = new Hold(grant, context.tokens(), 0, holdAtMost, now, caller, /* reported= */ true);
         if (context.isClosed() || hold.isExpired(now) || holds.outdated(grant)) {
             undos.abandon(hold);
             done.complete(Optional.empty());

@@ -150,9 +150,9 @@ final class Detachment {
     private void undo(Hold hold, @Nullable Claim successor) {
         context.lock();
         try {
-            undos.add(hold.claim(), hold.token(), false);
+            undos.release(hold);
             if (successor != null) {
-                undos.add(successor, 0, true);
+                undos.releaseUnconfirmed(successor);
             }
         } finally {
             context.unlock();

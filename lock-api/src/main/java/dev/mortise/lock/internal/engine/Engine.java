@@ -74,9 +74,14 @@ public final class Engine {
         return context;
     }
 
-    public Optional<Lease> acquire(String name, LeaseOptions options, boolean wait, long patience)
-            throws InterruptedException {
-        return waiters.acquire(name, options, wait, patience);
+    /** Sends at most one request, without joining this client's queue. */
+    public Optional<Lease> tryOnce(String name, LeaseOptions options) throws InterruptedException {
+        return waiters.acquire(name, options, /* wait= */ false, /* patience= */ 0);
+    }
+
+    /** Waits for at most {@code patience} nanoseconds. */
+    public Optional<Lease> acquire(String name, LeaseOptions options, long patience) throws InterruptedException {
+        return waiters.acquire(name, options, /* wait= */ true, patience);
     }
 
     public CompletableFuture<Optional<Lease>> acquireAsync(String name, LeaseOptions options, long patience) {
@@ -125,7 +130,7 @@ public final class Engine {
     public void undo(Claim claim) {
         context.lock();
         try {
-            undos.add(claim, 0, true);
+            undos.releaseUnconfirmed(claim);
         } finally {
             context.unlock();
         }
@@ -176,7 +181,7 @@ public final class Engine {
                 Waiter next = waiters.next(hold.claim().name());
                 long now = context.now();
                 if (next != null && next.mayTakeTurnAfter(hold, now)) {
-                    holds.publishEnd(LockEvent.Kind.RELEASED, hold, 0);
+                    holds.publishEnd(LockEvent.Kind.RELEASED, hold, Events.NO_TIME);
                     waiters.grant(next, next.turnAfter(hold, now));
                     done.complete(true);
                 } else if (next == null) {
@@ -211,15 +216,8 @@ public final class Engine {
                 error = context.invalidResponse("release", hold.claim().name(), "the backend returned null");
             }
             if (error != null) {
-                context.events()
-                        .publish(
-                                LockEvent.Kind.UNRELEASED,
-                                hold.claim(),
-                                hold.token(),
-                                now - hold.acquiredAt(),
-                                0,
-                                error);
-                undos.add(hold.claim(), hold.token(), false);
+                context.events().unreleased(hold.claim(), hold.token(), now - hold.acquiredAt(), error);
+                undos.release(hold);
                 waiters.wake(hold.claim().name());
                 done.completeExceptionally(error);
                 return;
@@ -228,7 +226,7 @@ public final class Engine {
                 // The store had already ended the claim, so the lease was lost without notice.
                 holds.notifyLoss(hold, Loss.Reason.REVOKED);
             } else {
-                holds.publishEnd(LockEvent.Kind.RELEASED, hold, 0);
+                holds.publishEnd(LockEvent.Kind.RELEASED, hold, Events.NO_TIME);
             }
             waiters.wake(hold.claim().name());
             done.complete(live);
@@ -239,10 +237,16 @@ public final class Engine {
 
     /** Runs the body and releases the lease. Throws if the lease was lost at any time. */
     public <T extends @Nullable Object, E extends Exception> T call(Lease lease, LockFunction<T, E> body) throws E {
-        return call(lease, false, body);
+        return call(lease, /* records= */ false, body);
     }
 
-    /** As the other form. If the body {@code records} its success at its end, a closing client lets it finish. */
+    /** As {@link #call}, for a body that ends by recording its success. A closing client lets it finish. */
+    public <T extends @Nullable Object, E extends Exception> T callRecording(Lease lease, LockFunction<T, E> body)
+            throws E {
+        return call(lease, /* records= */ true, body);
+    }
+
+    /** As {@link #callRecording} if the body {@code records} its success, and otherwise as the plain call. */
     public <T extends @Nullable Object, E extends Exception> T call(
             Lease lease, boolean records, LockFunction<T, E> body) throws E {
         enterBody(lease, records);
@@ -293,7 +297,7 @@ public final class Engine {
 
     /** Until {@link #exitBody}, a closing client does not release this lease. Throws if it is already lost. */
     public void enterBody(Lease lease) {
-        enterBody(lease, false);
+        enterBody(lease, /* records= */ false);
     }
 
     private void enterBody(Lease lease, boolean records) {

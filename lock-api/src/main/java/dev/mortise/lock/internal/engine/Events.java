@@ -21,6 +21,12 @@ import org.jspecify.annotations.Nullable;
 
 /** Delivers events to the listeners and the debug log in order, one at a time, on a thread that no lock depends on. */
 public final class Events {
+    /** The token of an event without a lease. */
+    static final long NO_TOKEN = 0;
+
+    /** A duration that does not apply to the event. */
+    static final long NO_TIME = 0;
+
     private static final Logger LOG = System.getLogger("dev.mortise.lock");
     private static final int MOST = 10_000;
 
@@ -51,8 +57,25 @@ public final class Events {
         publish(kind, claim.name(), claim.owner(), token, took, remaining, cause);
     }
 
+    /** Reports an acquire request. {@code retried} is the failure that it follows, if any. */
+    void attempted(Claim claim, @Nullable Throwable retried) {
+        publish(LockEvent.Kind.ATTEMPT, claim, NO_TOKEN, NO_TIME, NO_TIME, retried);
+    }
+
+    void renewed(Hold hold, long remaining) {
+        publish(LockEvent.Kind.RENEWED, hold.claim(), hold.token(), NO_TIME, remaining, /* cause= */ null);
+    }
+
+    void renewalFailed(Hold hold, long remaining, @Nullable Throwable cause) {
+        publish(LockEvent.Kind.UNCERTAIN, hold.claim(), hold.token(), NO_TIME, remaining, cause);
+    }
+
+    void unreleased(Claim claim, long token, long heldFor, @Nullable Throwable cause) {
+        publish(LockEvent.Kind.UNRELEASED, claim, token, heldFor, NO_TIME, cause);
+    }
+
     public void waited(String name, String owner, long took, @Nullable Throwable cause) {
-        publish(LockEvent.Kind.WAITED, name, owner, 0, took, 0, cause);
+        publish(LockEvent.Kind.WAITED, name, owner, NO_TOKEN, took, NO_TIME, cause);
     }
 
     public void publish(
@@ -70,9 +93,9 @@ public final class Events {
             default -> null;
         };
         if (outcome != null && LOG.isLoggable(Level.DEBUG)) {
-            debug(() ->
-                    "lock '" + Claim.printable(name) + "' in " + store + ": " + outcome + " after " + took / 1_000_000
-                            + " ms" + (token == 0 ? "" : ", token " + token) + (cause == null ? "" : ": " + cause));
+            debug(() -> "lock '" + Claim.printable(name) + "' in " + store + ": " + outcome + " after "
+                    + took / 1_000_000 + " ms" + (token == NO_TOKEN ? "" : ", token " + token)
+                    + (cause == null ? "" : ": " + cause));
         }
         if (!listeners.isEmpty()) {
             Duration rest = Duration.ofNanos(Math.max(0, remaining));

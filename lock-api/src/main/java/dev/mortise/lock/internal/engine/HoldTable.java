@@ -90,7 +90,7 @@ final class HoldTable {
             hold.markReported();
             publish(LockEvent.Kind.ACQUIRED, hold, took, hold.end() - context.now());
             if (!hold.isActive()) {
-                publishEnd(LockEvent.Kind.LOST, hold, 0);
+                publishEnd(LockEvent.Kind.LOST, hold, Events.NO_TIME);
             }
         } finally {
             context.unlock();
@@ -116,7 +116,7 @@ final class HoldTable {
 
     private void publish(LockEvent.Kind kind, Hold hold, long took, long remaining) {
         if (hold.isReported()) {
-            context.events().publish(kind, hold.claim(), hold.token(), took, remaining, null);
+            context.events().publish(kind, hold.claim(), hold.token(), took, remaining, /* cause= */ null);
         }
     }
 
@@ -209,7 +209,7 @@ final class HoldTable {
         if (live != null && live.token() == hold.grant().token() && Nanos.reached(now, live.since())) {
             hold.renewed(live, now);
             setAlarm(hold);
-            context.events().publish(LockEvent.Kind.RENEWED, hold.claim(), hold.token(), 0, hold.end() - now, null);
+            context.events().renewed(hold, hold.end() - now);
             return;
         }
         Throwable why = failure;
@@ -233,7 +233,7 @@ final class HoldTable {
         }
         hold.renewalFailed(cause, now, context::jitter);
         setAlarm(hold);
-        context.events().publish(LockEvent.Kind.UNCERTAIN, hold.claim(), hold.token(), 0, hold.end() - now, why);
+        context.events().renewalFailed(hold, hold.end() - now, why);
     }
 
     /** Removes the hold locally. The caller must release its claim in the store. */
@@ -245,7 +245,7 @@ final class HoldTable {
     /** Ends a hold that no caller wants, and releases its claim in the background. */
     void giveUp(Hold hold) {
         end(hold, Hold.State.RELEASED);
-        undos.add(hold.claim(), hold.token(), false);
+        undos.release(hold);
         onFreed.accept(hold.claim().name());
     }
 
@@ -254,7 +254,7 @@ final class HoldTable {
         notifyLoss(hold, reason);
         if (reason == Loss.Reason.REVOKED) {
             // The backend may still keep a connection for the claim.
-            undos.add(hold.claim(), hold.token(), false);
+            undos.release(hold);
         } else {
             undos.abandon(hold);
         }
@@ -273,7 +273,7 @@ final class HoldTable {
 
     private void notifyLoss(Hold hold, Loss loss) {
         log.lost(hold, loss);
-        publishEnd(LockEvent.Kind.LOST, hold, 0);
+        publishEnd(LockEvent.Kind.LOST, hold, Events.NO_TIME);
         hold.lossSignal().fire(loss, context.workers().waiting());
     }
 

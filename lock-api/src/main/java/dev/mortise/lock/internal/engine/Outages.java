@@ -101,7 +101,7 @@ final class Outages {
             }
         };
         Alarms.Alarm timeout = context.alarms()
-                .at(context.now() + context.callTimeout(), () -> report.accept(false, noResponse(name)));
+                .at(context.now() + context.callTimeout(), () -> report.accept(/* held= */ false, noResponse(name)));
         context.gateway().ping(name, context.workers().waiting(), (held, error) -> {
             context.lock();
             try {

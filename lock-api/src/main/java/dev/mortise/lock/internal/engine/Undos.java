@@ -1,6 +1,5 @@
 package dev.mortise.lock.internal.engine;
 
-import dev.mortise.lock.LockEvent;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.Owners;
@@ -89,13 +88,25 @@ final class Undos {
         }
     }
 
+    /** Starts releasing the claim of a hold. */
+    void release(Hold hold) {
+        release(hold.claim(), hold.token());
+    }
+
+    /** Starts releasing a claim that the store has granted. */
+    void release(Claim claim, long token) {
+        add(claim, token, /* again= */ false);
+    }
+
     /**
-     * Starts releasing a claim.
-     *
-     * @param again whether to repeat the release after 1, 2, 4 and more seconds, and last after one lease, because an
-     *     acquire without a response may reach the store after the first release
+     * Starts releasing a claim whose request got no response. That request may reach the store after the release, so the
+     * release is repeated after 1, 2, 4 and more seconds, and last after one lease.
      */
-    void add(Claim claim, long token, boolean again) {
+    void releaseUnconfirmed(Claim claim) {
+        add(claim, Events.NO_TOKEN, /* again= */ true);
+    }
+
+    private void add(Claim claim, long token, boolean again) {
         Undo undo = new Undo(claim, token, again, context.now() + context.expiryBound(claim));
         undos.add(undo);
         markUnacknowledged(undo);
@@ -138,7 +149,7 @@ final class Undos {
     /** Releases the claim of a hold that ended without its holder's release, unless it keeps a reservation. */
     void abandon(Hold hold) {
         if (!Owners.is(hold.claim().owner(), Owners.State.IN_USE)) {
-            add(hold.claim(), hold.token(), false);
+            release(hold);
         }
     }
 
@@ -256,7 +267,7 @@ final class Undos {
             }
             return;
         }
-        context.events().publish(LockEvent.Kind.UNRELEASED, undo.claim, undo.token, 0, 0, error);
+        context.events().unreleased(undo.claim, undo.token, Events.NO_TIME, error);
         if (context.isClosed() || Nanos.reached(now, undo.giveUp)) {
             String message = context.store() + " did not acknowledge the release of " + undo.claim
                     + "; the claim expires within "

@@ -316,7 +316,7 @@ final class Waiter {
         if (state == State.CALLING && (!runsOwnCalls() || !sendsItself) && sent != null) {
             interruptCall();
             orphan = context.alarms().at(context.now() + context.callTimeout(), () -> {
-                undos.add(sent, 0, true);
+                undos.releaseUnconfirmed(sent);
                 freeSlot();
             });
             return sendsItself;

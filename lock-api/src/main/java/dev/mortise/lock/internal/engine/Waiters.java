@@ -1,7 +1,6 @@
 package dev.mortise.lock.internal.engine;
 
 import dev.mortise.lock.Lease;
-import dev.mortise.lock.LockEvent;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.Owners;
@@ -36,7 +35,7 @@ final class Waiters {
     /** Those whose caller has left while their request is in flight. */
     private final Set<Waiter> abandoned = new HashSet<>();
 
-    private long numbers;
+    private long lastWaiterNumber;
 
     /** When the store last responded to an acquire. */
     private long respondedAt;
@@ -71,7 +70,7 @@ final class Waiters {
             throw new InterruptedException();
         }
         Workers.CallerExecutor here = context.workers().here();
-        Waiter waiter = start(name, options, wait, patience, here, false);
+        Waiter waiter = start(name, options, wait, patience, here, /* async= */ false);
         try {
             here.await(waiter.done());
         } catch (InterruptedException e) {
@@ -90,7 +89,8 @@ final class Waiters {
     /** Acquires without blocking the caller. A lease that arrives after the future is complete is released. */
     CompletableFuture<Optional<Lease>> acquireAsync(String name, LeaseOptions options, long patience) {
         CompletableFuture<Optional<Lease>> given = new CompletableFuture<>();
-        Waiter waiter = start(name, options, true, patience, context.workers().waiting(), true);
+        Waiter waiter = start(
+                name, options, /* wait= */ true, patience, context.workers().waiting(), /* async= */ true);
         // The future completes on a worker thread, because the user's stages run on the completing thread.
         CompletableFuture<?> unused = waiter.done()
                 .whenComplete((lease, error) -> context.workers().completions().execute(() -> {
@@ -115,7 +115,7 @@ final class Waiters {
             if (context.isClosed()) {
                 throw context.closedException();
             }
-            waiter.arrived(++numbers);
+            waiter.arrived(++lastWaiterNumber);
             boolean isOwn = holds.ownHold(name) != null;
             if (!waiter.isQueued()) {
                 if (isOwn) {
@@ -129,7 +129,7 @@ final class Waiters {
             LinkedHashSet<Waiter> queue = queues.computeIfAbsent(name, n -> new LinkedHashSet<>());
             queue.add(waiter);
             if (isOwn) {
-                doubts.holderSeen(name, numbers);
+                doubts.holderSeen(name, lastWaiterNumber);
             }
             if (patience > Nanos.of(options.lease()) && waiter.runsOwnCalls()) {
                 waiter.watchForSelfDeadlock(() -> holds.ownHold(name));
@@ -186,7 +186,7 @@ final class Waiters {
 
     private void holderSeen(String name) {
         if (queues.containsKey(name)) {
-            doubts.holderSeen(name, numbers);
+            doubts.holderSeen(name, lastWaiterNumber);
         }
         doubts.settle(name).forEach(waiter -> finish(waiter, Optional.empty(), null));
     }
@@ -232,7 +232,7 @@ final class Waiters {
      */
     private void sendAcquire(Waiter waiter) {
         if (context.guarantees().fair() || !(waiter.isAsync() || waiter.isRetrying())) {
-            send(waiter, true);
+            send(waiter, /* mayBlock= */ true);
             return;
         }
         waiter.cancelAlarm();
@@ -292,7 +292,7 @@ final class Waiters {
         Duration left = neverRenewed || !mayBlock ? Duration.ZERO : waiter.left(context.now());
         Claim claim = begin(waiter, left, neverRenewed);
         Throwable retried = outages.lastFailure(waiter.name());
-        context.events().publish(LockEvent.Kind.ATTEMPT, claim, 0, 0, 0, waiter.isQueued() ? retried : null);
+        context.events().attempted(claim, waiter.isQueued() ? retried : null);
         // A retry does not block in the store, because only a response shows that the outage is over.
         Duration patience = retried == null ? left : Duration.ZERO;
         // A failed attempt that is not undone yet may be the holder that refuses this one.
@@ -336,7 +336,7 @@ final class Waiters {
     }
 
     private Claim begin(Waiter waiter, Duration left, boolean neverRenewed) {
-        Claim claim = waiter.beginAttempt(numbers, neverRenewed);
+        Claim claim = waiter.beginAttempt(lastWaiterNumber, neverRenewed);
         long latest = Nanos.of(left) + 2 * context.callTimeout();
         if (latest < Nanos.FOREVER) {
             watchForHang(waiter, claim, context.now() + latest);
@@ -365,7 +365,7 @@ final class Waiters {
 
     /** Starts an attempt that another caller's release will carry. {@link #onHandOff} must receive its result. */
     Claim beginHandOff(Waiter waiter) {
-        return begin(waiter, Duration.ZERO, false);
+        return begin(waiter, Duration.ZERO, /* neverRenewed= */ false);
     }
 
     /**
@@ -374,7 +374,7 @@ final class Waiters {
     void onHandOff(Waiter waiter, Claim claim, @Nullable Attempt attempt, @Nullable Throwable error) {
         boolean unknown = attempt == null && error != null && EngineContext.mayHaveTakenEffect(error);
         if (attempt != null || unknown) {
-            context.events().publish(LockEvent.Kind.ATTEMPT, claim, 0, 0, 0, null);
+            context.events().attempted(claim, /* retried= */ null);
         }
         if (attempt != null) {
             onResponse(waiter, claim, attempt, null);
@@ -382,7 +382,7 @@ final class Waiters {
         }
         waiter.callReturned();
         if (unknown) {
-            undos.add(claim, 0, true);
+            undos.releaseUnconfirmed(claim);
         }
         if (waiter.state() == Waiter.State.CALLING && waiter.isLatest(claim)) {
             // The failure belongs to the releasing caller, so the waiter sends its own request.
@@ -411,7 +411,7 @@ final class Waiters {
     private void hung(Waiter waiter, Claim claim) {
         waiter.interruptCall();
         waiter.freeSlot();
-        undos.add(claim, 0, true);
+        undos.releaseUnconfirmed(claim);
         finish(
                 waiter,
                 Optional.empty(),
@@ -457,7 +457,7 @@ final class Waiters {
 
     private void onFailure(Waiter waiter, Claim claim, Throwable failure) {
         if (EngineContext.mayHaveTakenEffect(failure)) {
-            undos.add(claim, 0, true);
+            undos.releaseUnconfirmed(claim);
         }
         if (waiter.state() == Waiter.State.DONE) {
             return;
@@ -475,7 +475,7 @@ final class Waiters {
         Hold hold = waiter.firstTurn(grant, now);
         boolean wanted = waiter.state() != Waiter.State.DONE && !context.isClosed();
         if (!wanted || hold.isExpired(now) || holds.outdated(grant)) {
-            undos.add(claim, hold.token(), false);
+            undos.release(claim, hold.token());
             onRefusal(waiter, claim, null);
         } else if (hold.isNeverRenewed() && hold.needsRenewal()) {
             replaceWithRenewable(waiter, grant);
@@ -505,12 +505,12 @@ final class Waiters {
 
     /** The grant is too late or too short to last for the whole hold, and its flag forbids a renewal. */
     private void replaceWithRenewable(Waiter waiter, Grant flagged) {
-        Claim heir = begin(waiter, Duration.ZERO, false);
+        Claim heir = begin(waiter, Duration.ZERO, /* neverRenewed= */ false);
         waiter.adopt(flagged, heir, (grant, error) -> {
             context.lock();
             try {
                 if (grant == null) {
-                    undos.add(flagged.claim(), 0, false);
+                    undos.release(flagged.claim(), Events.NO_TOKEN);
                 }
                 onResponse(
                         waiter,

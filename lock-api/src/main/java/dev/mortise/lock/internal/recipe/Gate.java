@@ -65,7 +65,7 @@ public final class Gate {
         /** Tells other callers that this one stays. A crashed caller's flag may be in the way, which only slows them. */
         public void announce(Patience patience) throws InterruptedException {
             if (flag.filter(Lease::isHeld).isEmpty()) {
-                flag = patience.retrying(() -> engine.acquire(prefix + "#wait", options, false, 0));
+                flag = patience.retrying(() -> engine.tryOnce(prefix + "#wait", options));
             }
         }
 
@@ -103,9 +103,9 @@ public final class Gate {
             if (next.filter(Lease::isHeld).isEmpty()) {
                 // Cancelling a wait can cost a connection, so the first, short slices end by themselves.
                 boolean keepsPlace = sliced && (waiting != null || nanos >= LONGEST_SLICE_NANOS / 2);
-                next = keepsPlace ? awaitNext(nanos) : engine.acquire(prefix + "#next", options, true, nanos);
+                next = keepsPlace ? awaitNext(nanos) : engine.acquire(prefix + "#next", options, nanos);
             }
-            return next.isEmpty() ? next : engine.acquire(name, options, true, slice.left());
+            return next.isEmpty() ? next : engine.acquire(name, options, slice.left());
         }
 
         private Optional<Lease> awaitNext(long nanos) throws InterruptedException {
@@ -188,7 +188,7 @@ public final class Gate {
         try (Approach approach = new Approach()) {
             Backoff slices = new Backoff(FIRST_SLICE_NANOS, LONGEST_SLICE_NANOS);
             while (true) {
-                boolean behind = !awaitHead(place, nextWait(patience, limit, false, slices));
+                boolean behind = !awaitHead(place, nextWait(patience, limit, /* sliced= */ false, slices));
                 Optional<T> result = patience.retrying(() -> bypass.run(behind));
                 if (result.isPresent() || givesUp(patience, limit)) {
                     return result;
@@ -196,8 +196,10 @@ public final class Gate {
                 if (!behind) {
                     // An unsliced wait retries by itself.
                     Optional<Lease> gate = kind.polls()
-                            ? patience.retrying(() -> approach.enter(nextWait(patience, limit, true, slices), true))
-                            : approach.enter(nextWait(patience, limit, false, slices), false);
+                            ? patience.retrying(() -> approach.enter(
+                                    nextWait(patience, limit, /* sliced= */ true, slices), /* sliced= */ true))
+                            : approach.enter(
+                                    nextWait(patience, limit, /* sliced= */ false, slices), /* sliced= */ false);
                     if (gate.isPresent()) {
                         approach.close();
                         return new Passage(gate.get()).run(action);

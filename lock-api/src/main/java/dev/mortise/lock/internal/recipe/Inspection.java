@@ -73,7 +73,7 @@ public final class Inspection {
                 : 0;
         Patience limit = new Patience(context, context.callTimeout() + quarantine);
         while (true) {
-            Optional<Lease> lease = engine.acquire(name, options.unreported(), false, 0);
+            Optional<Lease> lease = engine.tryOnce(name, options.unreported());
             Optional<Holder> claim = lease.isPresent() ? Optional.empty() : claim(name);
             if (lease.isPresent() || claim.isPresent() || limit.isOver()) {
                 return new Tried(lease, claim);

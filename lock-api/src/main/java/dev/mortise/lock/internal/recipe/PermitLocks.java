@@ -75,8 +75,7 @@ public record PermitLocks(Engine engine, Inspection inspection, String name, int
         int size = count - from;
         int first = engine.context().randomIndex(size);
         for (int i = 0; i < size && held.size() < wanted; i++) {
-            engine.acquire(permit(name, from + (first + i) % size), options, false, 0)
-                    .ifPresent(held::add);
+            engine.tryOnce(permit(name, from + (first + i) % size), options).ifPresent(held::add);
         }
         return held.size() == wanted && held.stream().allMatch(Lease::isHeld);
     }
@@ -127,7 +126,7 @@ public record PermitLocks(Engine engine, Inspection inspection, String name, int
             }
         }
         for (String each : left) {
-            Optional<Lease> permit = engine.acquire(each, options, true, patience.left());
+            Optional<Lease> permit = engine.acquire(each, options, patience.left());
             if (permit.isEmpty()) {
                 return false;
             }

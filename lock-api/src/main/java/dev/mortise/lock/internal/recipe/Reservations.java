@@ -102,7 +102,7 @@ public final class Reservations {
                             "retry",
                             /* mayHaveTakenEffect= */ false,
                             null));
-            return engine.<Boolean, E>call(guard, true, unused -> {
+            return engine.<Boolean, E>callRecording(guard, unused -> {
                 AtomicBoolean wanted = new AtomicBoolean();
                 Leases leases = derive(held, List.of(guard));
                 engine.<E>run(leases, () -> wanted.set(opening.test(leases)));
@@ -198,8 +198,8 @@ public final class Reservations {
             Optional<Lease> guard = patience.retrying(() -> inspection.acquireOrFindHolder(guardOf(digest), options))
                     .lease();
             if (guard.isPresent()) {
-                return engine.<Status, E>call(
-                        guard.get(), true, held -> useUnder(held, digest, names, options, change));
+                return engine.<Status, E>callRecording(
+                        guard.get(), held -> useUnder(held, digest, names, options, change));
             }
             if (patience.isOver()) {
                 return Status.IN_USE;

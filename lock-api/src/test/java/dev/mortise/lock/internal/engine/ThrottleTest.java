@@ -187,7 +187,7 @@ class ThrottleTest {
         engine = engine(memory.guarantees(), actors);
         List<Optional<Lease>> results = new ArrayList<>();
         for (String name : names(3 * SLOTS)) {
-            actors.spawn(() -> results.add(engine.acquire(name, OPTIONS, true, Nanos.FOREVER)));
+            actors.spawn(() -> results.add(engine.acquire(name, OPTIONS, Nanos.FOREVER)));
         }
         time.advance(ROUND_TRIP);
         assertThat(results).hasSize(3 * SLOTS).allMatch(Optional::isPresent);
@@ -277,7 +277,7 @@ class ThrottleTest {
         waitForHeld(5_000, UNLIMITED);
         memory.acquire(rival("mine"), Duration.ZERO);
         Actors.Actor caller =
-                actors.spawn(() -> assertThatThrownBy(() -> engine.acquire("mine", OPTIONS, true, Nanos.FOREVER))
+                actors.spawn(() -> assertThatThrownBy(() -> engine.acquire("mine", OPTIONS, Nanos.FOREVER))
                         .isInstanceOf(InterruptedException.class));
         time.advance(ofSeconds(10));
         caller.interrupt();
