@@ -14,11 +14,12 @@ import org.junit.jupiter.api.Test;
 @Slow("tests the build, not the product")
 class VerifyTest extends CommandTest {
     private static final String PASSES = "";
-    private static final String FAILS = "throw new AssertionError();";
+    private static final String FAILS = "throw new AssertionError(\"two holders\");";
 
     @BeforeEach
     void createProject() throws IOException {
         Files.copy(Path.of("../verify"), folder.resolve("verify"));
+        write(".ci/report.sh", Files.readString(Path.of("../.ci/report.sh")));
         write("bom/pom.xml", Files.readString(Path.of("../bom/pom.xml")));
         String pom = Files.readString(Path.of("../pom.xml"))
                 .replaceAll("<module>(?!bom<).*</module>", "")
@@ -61,7 +62,9 @@ class VerifyTest extends CommandTest {
         tests(FAILS, "throw new IllegalStateException();");
         Mortise failed = shell("sh verify");
         assertThat(failed.exit()).isOne();
-        assertThat(failed.err()).contains("FirstTest: works", "SecondTest: works");
+        assertThat(failed.err()).contains("FirstTest: works", "SecondTest: works", "two holders", "IllegalState");
+        assertThat(failed.out() + failed.err()).doesNotContain("SUCCESS");
+        assertThat(failed.out()).endsWith("\n0 passed, 2 failed\n");
 
         String command = failed.err()
                 .lines()
@@ -83,6 +86,57 @@ class VerifyTest extends CommandTest {
     }
 
     @Test
+    void endsWithTheKitsReportsOfThisRunAndTheTotal() throws Exception {
+        write("first/report.json", """
+                {
+                  "title": "FirstTest",
+                  "passed": 44,
+                  "failed": 0,
+                  "known": 1,
+                  "serverVersion": "PostgreSQL 15.18 (Debian)",
+                  "rulesNotTested": [
+                    "3.10",
+                    "8.2"
+                  ],
+                  "eventsNotTested": [
+                    "FAILOVER"
+                  ],
+                  "store": {
+                    "store": "PostgreSQL, rows"
+                  }
+                }
+                """);
+        write("earlier/target/lock-tck/old.json", Files.readString(folder.resolve("first/report.json")));
+        tests("""
+                var reports = java.nio.file.Files.createDirectories(java.nio.file.Path.of("target/lock-tck"));
+                java.nio.file.Files.copy(java.nio.file.Path.of("report.json"), reports.resolve("my.FirstTest.json"));
+                """, PASSES);
+        Mortise run = shell("sh verify");
+        assertThat(run.exit()).as(run.err()).isZero();
+        assertThat(run.out().replaceAll("(?m)^[\\d:]{8} ", "").replaceAll(" {2,}", "|"))
+                .isEqualTo("""
+                first: started
+                first: 1 passed, 0 failed
+                second: started
+                second: 1 passed, 0 failed
+
+                store|server|rules passed|failed|not run|reports
+                PostgreSQL, rows|PostgreSQL 15.18|44|0 + 1 known|2|first/target/lock-tck
+                The HTML reports say why a rule was not run.
+                2 passed, 0 failed
+                """);
+    }
+
+    @Test
+    void aCompilerErrorIsShownAndFailsTheRun() throws Exception {
+        tests(PASSES, "missing();");
+        Mortise run = shell("sh verify");
+        assertThat(run.exit()).isOne();
+        assertThat(run.err()).contains("SecondTest.java", "cannot find symbol");
+        assertThat(run.out()).endsWith("\n1 passed, 0 failed, but the build FAILED\n");
+    }
+
+    @Test
     void aSeedReachesTheKitAndTheCommandOfAFailure() throws Exception {
         tests("assert Long.getLong(\"mortise.tck.seed\", 1) != 77;", PASSES);
         assertThat(shell("MORTISE_TEST_SEED=77 sh verify").err())
@@ -95,6 +149,7 @@ class VerifyTest extends CommandTest {
         Mortise run = shell("sh verify");
         assertThat(run.exit()).isOne();
         assertThat(run.err()).contains("FirstTest: (crashed or timed out)", "-pl first");
+        assertThat(run.out()).endsWith("\n0 passed, 1 failed\n");
     }
 
     @Test
