@@ -11,6 +11,7 @@ import java.nio.file.Path;
 import java.sql.SQLException;
 import java.time.DateTimeException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -22,9 +23,11 @@ final class Options {
     }
 
     private final Map<String, String> values;
+    private final List<String> stores;
 
-    private Options(Map<String, String> values) {
+    private Options(Map<String, String> values, List<String> stores) {
         this.values = values;
+        this.stores = stores;
     }
 
     /** Runs a program that has these options besides {@code --store} and {@code --data}. */
@@ -37,6 +40,7 @@ final class Options {
             values.forEach((name, value) -> System.out.println("  " + name + " " + value));
             return;
         }
+        List<String> stores = new ArrayList<>();
         try {
             for (int i = 0; i < args.length; i++) {
                 String[] pair = args[i].split("=", 2);
@@ -44,8 +48,11 @@ final class Options {
                     throw new IllegalArgumentException("the options are " + values.keySet() + ", each with a value");
                 }
                 values.put(pair[0], pair.length == 2 ? pair[1] : args[++i]);
+                if (pair[0].equals("--store")) {
+                    stores.add(values.get("--store"));
+                }
             }
-            program.run(new Options(values));
+            program.run(new Options(values, stores));
         } catch (IllegalArgumentException | IllegalStateException | LockException | IOException | DateTimeException e) {
             System.err.println("error: " + e.getMessage());
             System.exit(1);
@@ -66,7 +73,16 @@ final class Options {
 
     LockClient connect() throws IOException {
         String store = text("--store");
-        return LockClient.connect(store.isEmpty() ? "jdbc:sqlite:" + folder().resolve("locks.db") : store);
+        return LockClient.connect(store.isEmpty() ? defaultStore() : store);
+    }
+
+    /** Every {@code --store}, for a program that takes several. */
+    List<String> stores() throws IOException {
+        return stores.isEmpty() ? List.of(defaultStore()) : stores;
+    }
+
+    private String defaultStore() throws IOException {
+        return "jdbc:sqlite:" + folder().resolve("locks.db");
     }
 
     /** Fails now, and not in the first request, if the store has no hand-over. */

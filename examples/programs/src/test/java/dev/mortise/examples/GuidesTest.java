@@ -10,6 +10,7 @@ import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.Outcome;
+import dev.mortise.lock.Reservation;
 import dev.mortise.lock.SharedLock;
 import dev.mortise.lock.ThreadLock;
 import dev.mortise.lock.jdbc.JdbcFence;
@@ -177,6 +178,22 @@ class GuidesTest {
             book("account/2", 100, leases.get("account/2").token());
         });
         assertThat(ledger).hasSize(2);
+    }
+
+    @Test
+    void reservation() throws Exception {
+        // The first request. The result is empty if the seat is held or reserved.
+        Optional<Reservation> reserved = locks.lock("seat/A1").tryReserve(Duration.ofMinutes(10));
+        String id = reserved.orElseThrow().id();
+
+        // A later request, on any server, sells the seat...
+        Reservation.Result sold = locks.reservation(id).complete(leases -> System.out.println("sold"));
+
+        // ...or gives it up.
+        Reservation.Result cancelled = locks.reservation(id).cancel();
+
+        assertThat(sold).isEqualTo(Reservation.Result.DONE);
+        assertThat(cancelled).isEqualTo(Reservation.Result.ENDED);
     }
 
     @Test

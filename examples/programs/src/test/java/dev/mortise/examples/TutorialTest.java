@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.etcd.EtcdServer;
 import dev.mortise.lock.tck.Faults;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import java.io.IOException;
@@ -24,6 +25,22 @@ class TutorialTest extends Programs {
         save("README.md", 1);
         assertThat(finish(run(""))).containsPattern("token \\d+");
         assertThat(data.resolve("report.txt")).hasContent("done");
+    }
+
+    @Test
+    void theReadmesStoresAreChosenAndItsKitCompiles() throws Exception {
+        String stores = block("README.md", 2)
+                .replace("redis://localhost", redis())
+                .replace(
+                        "etcd://localhost",
+                        "etcd://127.0.0.1:" + own(new EtcdServer()).port());
+        Files.writeString(data.resolve("Main.java"), """
+                import dev.mortise.lock.*;
+                import dev.mortise.lock.spi.*;
+                import dev.mortise.lock.tck.*;
+                class Main { public static void main(String[] args) throws Exception { %s } }
+                %s""".formatted(stores, block("README.md", 3)));
+        assertThat(finish(run(""))).contains("in Redis", "in etcd");
     }
 
     @Test
@@ -47,9 +64,13 @@ class TutorialTest extends Programs {
     }
 
     private void save(String page, int block) throws IOException {
-        String text = Files.readString(Path.of("../..", page));
-        Files.writeString(
-                data.resolve("Main.java"), text.split("```java\n", -1)[block].split("```", 2)[0]);
+        Files.writeString(data.resolve("Main.java"), block(page, block));
+    }
+
+    private static String block(String page, int number) throws IOException {
+        return Files.readString(Path.of("../..", page))
+                .split("```java\n", -1)[number]
+                .split("```", 2)[0];
     }
 
     private String pausedDeposit(int balance) throws Exception {
