@@ -44,6 +44,7 @@
       <outputDirectory>.</outputDirectory>
       <includes>
         <include>docs/**</include>
+        <include>.github/SECURITY.md</include>
         <include>CHANGELOG.md</include>
         <include>CONTRIBUTING.md</include>
         <include>*/README.md</include>
