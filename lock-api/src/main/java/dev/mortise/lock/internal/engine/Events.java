@@ -62,12 +62,12 @@ public final class Events {
         publish(LockEvent.Kind.ATTEMPT, claim, NO_TOKEN, NO_TIME, NO_TIME, retried);
     }
 
-    void renewed(Hold hold, long remaining) {
-        publish(LockEvent.Kind.RENEWED, hold.claim(), hold.token(), NO_TIME, remaining, /* cause= */ null);
+    void renewed(Claim claim, long token, long remaining) {
+        publish(LockEvent.Kind.RENEWED, claim, token, NO_TIME, remaining, /* cause= */ null);
     }
 
-    void renewalFailed(Hold hold, long remaining, @Nullable Throwable cause) {
-        publish(LockEvent.Kind.UNCERTAIN, hold.claim(), hold.token(), NO_TIME, remaining, cause);
+    void renewalFailed(Claim claim, long token, long remaining, @Nullable Throwable cause) {
+        publish(LockEvent.Kind.UNCERTAIN, claim, token, NO_TIME, remaining, cause);
     }
 
     void unreleased(Claim claim, long token, long heldFor, @Nullable Throwable cause) {

@@ -209,7 +209,7 @@ final class HoldTable {
         if (live != null && live.token() == hold.grant().token() && Nanos.reached(now, live.since())) {
             hold.renewed(live, now);
             setAlarm(hold);
-            context.events().renewed(hold, hold.end() - now);
+            context.events().renewed(hold.claim(), hold.token(), hold.end() - now);
             return;
         }
         Throwable why = failure;
@@ -233,7 +233,7 @@ final class HoldTable {
         }
         hold.renewalFailed(cause, now, context::jitter);
         setAlarm(hold);
-        context.events().renewalFailed(hold, hold.end() - now, why);
+        context.events().renewalFailed(hold.claim(), hold.token(), hold.end() - now, why);
     }
 
     /** Removes the hold locally. The caller must release its claim in the store. */
