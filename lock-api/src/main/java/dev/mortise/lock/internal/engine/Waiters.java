@@ -160,11 +160,14 @@ final class Waiters {
         } else if (failure == null && context.outageLimit() > 0) {
             // The head may be blocked in a call, or pausing after an old response.
             if (!sawHolder) {
-                doubt(waiter);
+                doubts.add(waiter);
             }
             outages.check(waiter.name(), (held, found) -> {
                 if (sawHolder || held || found != null) {
                     finish(waiter, Optional.empty(), found);
+                } else if (waiter.state() != Waiter.State.DONE) {
+                    // Only this response shows that a blocked head waits for the lock, and not for a silent store.
+                    doubt(waiter);
                 }
             });
         } else if (failure == null && !sawHolder && head.isDeferred()) {

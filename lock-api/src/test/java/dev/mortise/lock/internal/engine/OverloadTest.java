@@ -65,6 +65,7 @@ class OverloadTest {
 
         Duration acquireTime = ofMillis(4);
         Duration releaseTime = Duration.ZERO;
+        Duration pingTime = Duration.ZERO;
         int acquires;
         int repliesToLose;
         boolean sendsNothing;
@@ -105,7 +106,7 @@ class OverloadTest {
 
         @Override
         public void ping(String name, Executor on, Callback<Boolean> done) {
-            direct.ping(name, on, done);
+            time.schedule(pingTime, () -> direct.ping(name, on, done));
         }
     }
 
@@ -271,6 +272,27 @@ class OverloadTest {
         assertThat(behind).isCompletedWithValue(Optional.empty());
         Map<String, ?> inDoubt = TestAccess.field(engine, "waiters.doubts.inDoubt");
         assertThat(inDoubt).as("kept while the first call still waits").isEmpty();
+    }
+
+    @Test
+    void aCallBehindOneThatWaitsInASilentStoreIsNotToldHeld() {
+        assertTransient(behindABlockedCall(CALL_TIMEOUT.plusMillis(100)));
+    }
+
+    @Test
+    void aCallBehindOneThatWaitsInASlowStoreIsToldHeld() {
+        assertThat(behindABlockedCall(CALL_TIMEOUT.minusMillis(100))).isCompletedWithValue(Optional.empty());
+    }
+
+    /** Returns the call after its patience and the call timeout. The store's check finds no holder. */
+    private CompletableFuture<Optional<Lease>> behindABlockedCall(Duration pingTime) {
+        store.sendsNothing = true;
+        store.acquireTime = ofSeconds(20);
+        store.pingTime = pingTime;
+        var unused = call("name", ofSeconds(20));
+        CompletableFuture<Optional<Lease>> behind = call("name", ofMillis(200));
+        time.advance(CALL_TIMEOUT.plusMillis(201));
+        return behind;
     }
 
     @Test
