@@ -175,7 +175,8 @@ final class Opening {
 
     /** Connects, checks the servers, and starts the protocol. */
     LockBackend open() {
-        return opened("open", false, (protocol, close) -> {
+        long timeout = RedlockBackend.nodeTimeout(context, terms.attemptMillis());
+        return opened("open", false, timeout, (protocol, close) -> {
             // Restoring takes the longest lease of the deployment, which is known only after the first read.
             await("open", protocol.start(), Duration.ofDays(4).toMillis());
             return new RedlockBackend(store, requirements.versions(), protocol, context, close);
@@ -227,7 +228,8 @@ final class Opening {
     }
 
     private List<String> administer(String tried, Function<Protocol, CompletableFuture<List<String>>> command) {
-        return opened(tried, true, (protocol, close) -> {
+        // A command acquires nothing, so its requests need not fit into an attempt.
+        return opened(tried, true, context.callTimeout().toNanos(), (protocol, close) -> {
             try {
                 return await(
                         tried, command.apply(protocol), Duration.ofMinutes(5).toMillis());
@@ -246,8 +248,7 @@ final class Opening {
         T with(Protocol protocol, Runnable close);
     }
 
-    private <T> T opened(String tried, boolean waitForAll, Use<T> use) {
-        long timeout = RedlockBackend.nodeTimeout(context, terms.attemptMillis());
+    private <T> T opened(String tried, boolean waitForAll, long timeout, Use<T> use) {
         RedisNode.Twins twins = new RedisNode.Twins();
         List<RedisNode> nodes = new ArrayList<>();
         for (Transport transport : transports.to(hosts, timeout)) {

@@ -44,7 +44,7 @@ public final class Protocol {
      * @param termsGiven whether different stored terms are an error; otherwise the client adopts them
      * @param ticker monotonic nanoseconds
      * @param wallMicros microseconds since 1970, from any clock
-     * @param nodeTimeout how long a round waits for a server, in nanoseconds; at most half an attempt
+     * @param nodeTimeout how long a round waits for a server, in nanoseconds; to acquire, at most half an attempt
      * @param log receives warnings for the operator
      */
     public Protocol(
