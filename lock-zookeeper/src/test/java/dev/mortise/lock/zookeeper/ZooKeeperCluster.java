@@ -4,15 +4,8 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.tck.TcpProxy;
-import java.io.DataInputStream;
-import java.io.DataOutputStream;
 import java.io.IOException;
-import java.io.InputStream;
-import java.io.OutputStream;
 import java.io.UncheckedIOException;
-import java.net.InetAddress;
-import java.net.ServerSocket;
-import java.net.Socket;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -27,7 +20,7 @@ import java.util.stream.IntStream;
  * quorum traffic. Thread-safe, except for starting and closing.
  *
  * <p>Members are numbered from 0. They could bypass the proxies in two ways. A member sends its own election address
- * for the callback, which {@link ElectionProxy} removes. A leader sends its own member list, which followers ignore unless
+ * for the callback, which {@link PeerRelay} removes. A leader sends its own member list, which followers ignore unless
  * {@code reconfigEnabled} is set.
  */
 public final class ZooKeeperCluster implements AutoCloseable {
@@ -38,7 +31,8 @@ public final class ZooKeeperCluster implements AutoCloseable {
     /** The quorum and election proxies, indexed by the connecting member and then by the target. */
     private final List<List<List<TcpProxy>>> proxies = new ArrayList<>();
 
-    private final List<ElectionProxy> electionProxies = new ArrayList<>();
+    private final List<PeerRelay> quorumRelays = new ArrayList<>();
+    private final List<PeerRelay> electionRelays = new ArrayList<>();
 
     /**
      * Starts an ensemble, and returns when it has a leader and all members have joined.
@@ -58,7 +52,8 @@ public final class ZooKeeperCluster implements AutoCloseable {
         boolean succeeded = false;
         try {
             for (int i = 0; i < members; i++) {
-                electionProxies.add(new ElectionProxy(election.get(i)));
+                quorumRelays.add(new PeerRelay(PeerRelay.Kind.QUORUM, quorum.get(i)));
+                electionRelays.add(new PeerRelay(PeerRelay.Kind.ELECTION, election.get(i)));
             }
             for (int i = 0; i < members; i++) {
                 List<String> lines = new ArrayList<>(List.of(settings));
@@ -68,8 +63,8 @@ public final class ZooKeeperCluster implements AutoCloseable {
                     int quorumPort = quorum.get(j);
                     int electionPort = election.get(j);
                     if (i != j) {
-                        to.add(new TcpProxy(quorumPort));
-                        to.add(new TcpProxy(electionProxies.get(j).port()));
+                        to.add(new TcpProxy(quorumRelays.get(j).port()));
+                        to.add(new TcpProxy(electionRelays.get(j).port()));
                         quorumPort = to.get(0).port();
                         electionPort = to.get(1).port();
                     }
@@ -224,84 +219,10 @@ public final class ZooKeeperCluster implements AutoCloseable {
     public void close() {
         servers.forEach(ZooKeeperServer::kill);
         proxies.forEach(from -> from.forEach(to -> to.forEach(TcpProxy::close)));
-        electionProxies.forEach(ElectionProxy::close);
+        quorumRelays.forEach(PeerRelay::close);
+        electionRelays.forEach(PeerRelay::close);
         List<ZooKeeperServer> all = new ArrayList<>(servers);
         Collections.reverse(all);
         all.forEach(ZooKeeperServer::close);
-    }
-
-    /**
-     * A proxy for a member's election port. A caller first sends its id and a callback address, which would bypass the
-     * other proxies. This proxy forwards only the id, as old versions sent it, so the member calls back at the address
-     * in its own configuration.
-     */
-    private static final class ElectionProxy implements AutoCloseable {
-        private final ServerSocket listener = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
-        private final int to;
-
-        ElectionProxy(int to) throws IOException {
-            this.to = to;
-            daemon(this::accept);
-        }
-
-        int port() {
-            return listener.getLocalPort();
-        }
-
-        private static void daemon(Runnable work) {
-            Thread thread = new Thread(work, "zookeeper-election");
-            thread.setDaemon(true);
-            thread.start();
-        }
-
-        private void accept() {
-            while (!listener.isClosed()) {
-                try {
-                    Socket caller = listener.accept();
-                    daemon(() -> connect(caller));
-                } catch (IOException e) {
-                    // The proxy was closed, or the caller is gone.
-                }
-            }
-        }
-
-        private void connect(Socket caller) {
-            try (caller;
-                    Socket member = new Socket(InetAddress.getLoopbackAddress(), to)) {
-                member.setTcpNoDelay(true);
-                caller.setTcpNoDelay(true);
-                DataInputStream in = new DataInputStream(caller.getInputStream());
-                long number = in.readLong();
-                if (number < 0) {
-                    number = in.readLong();
-                    in.skipNBytes(in.readInt());
-                }
-                new DataOutputStream(member.getOutputStream()).writeLong(number);
-                daemon(() -> pass(member, caller));
-                pass(caller, member);
-            } catch (IOException e) {
-                // Both sides see a broken connection.
-            }
-        }
-
-        private static void pass(Socket from, Socket to) {
-            try (from;
-                    to) {
-                InputStream in = from.getInputStream();
-                OutputStream out = to.getOutputStream();
-                in.transferTo(out);
-            } catch (IOException e) {
-                // Both sides see a broken connection.
-            }
-        }
-
-        @Override
-        public void close() {
-            try {
-                listener.close();
-            } catch (IOException e) {
-                throw new UncheckedIOException(e);
-            }
-        }
     }
 }

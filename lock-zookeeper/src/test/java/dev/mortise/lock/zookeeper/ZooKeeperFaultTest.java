@@ -39,7 +39,7 @@ class ZooKeeperFaultTest {
 
     /**
      * A member can win an election that the others have already left. It then has no followers, and waits this many
-     * ticks before it starts a new election. This is ZooKeeper's own behaviour, in about one of eight elections here.
+     * ticks before it starts a new election.
      */
     private static final int INIT_LIMIT = 30;
 
