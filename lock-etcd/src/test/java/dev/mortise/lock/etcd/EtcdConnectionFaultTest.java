@@ -552,6 +552,8 @@ class EtcdConnectionFaultTest {
     @Test
     void interruptRacesWithTheGrant() throws Exception {
         int granted = 0;
+        // The window follows the time that a grant takes on this machine, so that either side can win.
+        long windowNanos = 2_000_000;
         for (int i = 0; i < 200; i++) {
             Hold held = holds.sure(near, name, LEASE);
             Claim claim = Holds.claim(name, LEASE);
@@ -559,9 +561,10 @@ class EtcdConnectionFaultTest {
             Thread waiter = new Thread(wait, "test-call");
             waiter.start();
             await().pollInterval(Duration.ofMillis(2)).until(() -> keys() == 2);
+            long delayNanos = RANDOM.nextLong(windowNanos);
             Thread other = new Thread(
                     () -> {
-                        LockSupport.parkNanos(RANDOM.nextInt(2_000_000));
+                        LockSupport.parkNanos(delayNanos);
                         waiter.interrupt();
                     },
                     "test-interrupt");
@@ -570,9 +573,11 @@ class EtcdConnectionFaultTest {
             try {
                 Hold next = wait.get(40, TimeUnit.SECONDS).orElseThrow();
                 granted++;
+                windowNanos -= windowNanos / 10;
                 assertThat(holds.release(near, next)).isTrue();
             } catch (ExecutionException e) {
                 assertThat(e).hasCauseInstanceOf(InterruptedException.class);
+                windowNanos = Math.min(windowNanos + windowNanos / 10, TimeUnit.MILLISECONDS.toNanos(500));
                 near.release(claim);
             }
             other.join();

@@ -215,6 +215,8 @@ class ZooKeeperSessionTest {
     @Test
     void interruptRacesWithTheGrant() throws Exception {
         int granted = 0;
+        // The window follows the time that a grant takes on this machine, so that either side can win.
+        long windowNanos = 2_000_000;
         for (int i = 0; i < 200; i++) {
             Hold held = a.acquireEventually("a", LEASE);
             Claim claim = Holds.claim("a", LEASE);
@@ -225,9 +227,10 @@ class ZooKeeperSessionTest {
             await().atMost(LONGEST)
                     .pollInterval(Duration.ofMillis(2))
                     .until(() -> !nodes(claim).isEmpty());
+            long delayNanos = RANDOM.nextLong(windowNanos);
             Thread other = new Thread(
                     () -> {
-                        LockSupport.parkNanos(RANDOM.nextInt(2_000_000));
+                        LockSupport.parkNanos(delayNanos);
                         waiter.interrupt();
                     },
                     "test-interrupt");
@@ -236,9 +239,11 @@ class ZooKeeperSessionTest {
             try {
                 Optional<Hold> next = wait.get(40, TimeUnit.SECONDS);
                 granted++;
+                windowNanos -= windowNanos / 10;
                 assertThat(a.release(next.orElseThrow())).isTrue();
             } catch (ExecutionException e) {
                 assertThat(e).hasCauseInstanceOf(InterruptedException.class);
+                windowNanos = Math.min(windowNanos + windowNanos / 10, TimeUnit.MILLISECONDS.toNanos(500));
                 a.undoUntilAcknowledged(claim);
             }
             other.join();
