@@ -3,6 +3,7 @@ package dev.mortise.lock.etcd;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.ChildJvm;
+import dev.mortise.lock.LockClient;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -28,6 +29,8 @@ class NettyVersionTest {
 
     static final class Application {
         public static void main(String[] arguments) throws InterruptedException {
+            // A new JVM can time out while it loads gRPC. This connect then retries, and a bare backend does not.
+            LockClient.connect("etcd://127.0.0.1:" + arguments[0]).close();
             for (Clients.Via via : Clients.Via.values()) {
                 try (Clients clients = new Clients()) {
                     LockBackend backend = clients.backend(via, Integer.parseInt(arguments[0]));

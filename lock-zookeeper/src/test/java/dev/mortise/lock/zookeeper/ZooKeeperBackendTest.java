@@ -361,7 +361,7 @@ class ZooKeeperBackendTest {
     @RealTime
     void releaseCompletesAfterTheServerLostItsData() throws Exception {
         try (ZooKeeperStore own = new ZooKeeperStore();
-                ZooKeeperBackend backend = own.connect(Duration.ofSeconds(1))) {
+                ZooKeeperBackend backend = own.connect()) {
             Claim released = claim(name(), LEASE);
             for (int i = 0; i < 20; i++) {
                 granted(backend, released);
