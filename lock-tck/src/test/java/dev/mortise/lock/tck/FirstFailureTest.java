@@ -22,6 +22,7 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.EnumSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
@@ -111,10 +112,15 @@ class FirstFailureTest {
     @Test
     void anExceptionAtALostRaceComesBeforeTheWaitsThatItFails() throws Exception {
         Set<String> writing = ConcurrentHashMap.newKeySet();
+        Map<String, Thread> firstWaiters = new ConcurrentHashMap<>();
         assertThat(brokenBasics(backend -> new ForwardingBackend(backend) {
                     @Override
                     public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
-                        if (!writing.add(claim.name())) {
+                        // Waiters poll, so their writes need not overlap. All but the first lose in any case.
+                        Thread caller = Thread.currentThread();
+                        boolean laterWaiter = !patience.isZero()
+                                && firstWaiters.computeIfAbsent(claim.name(), name -> caller) != caller;
+                        if (laterWaiter || !writing.add(claim.name())) {
                             throw conflict();
                         }
                         try {
