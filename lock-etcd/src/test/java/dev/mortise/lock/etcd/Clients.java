@@ -26,20 +26,23 @@ final class Clients implements AutoCloseable {
     private final Deque<Runnable> closers = new ArrayDeque<>();
 
     LockBackend backend(Via via, int... ports) {
-        List<String> hosts =
-                IntStream.of(ports).mapToObj(port -> "127.0.0.1:" + port).toList();
-        LockBackend backend;
-        if (via == Via.URI) {
-            backend = EtcdStore.connect(String.join(",", hosts), CALL_TIMEOUT, Map.of());
-        } else {
-            Client jetcd = Client.builder()
-                    .endpoints(hosts.stream().map(host -> "http://" + host).toArray(String[]::new))
-                    .build();
-            closers.push(jetcd::close);
-            backend = EtcdLocks.over(jetcd);
-        }
+        LockBackend backend = via == Via.URI
+                ? EtcdStore.connect(String.join(",", hosts(ports)), CALL_TIMEOUT, Map.of())
+                : EtcdLocks.over(jetcd(ports));
         closers.push(backend::close);
         return backend;
+    }
+
+    Client jetcd(int... ports) {
+        Client jetcd = Client.builder()
+                .endpoints(hosts(ports).stream().map(host -> "http://" + host).toArray(String[]::new))
+                .build();
+        closers.push(jetcd::close);
+        return jetcd;
+    }
+
+    private static List<String> hosts(int... ports) {
+        return IntStream.of(ports).mapToObj(port -> "127.0.0.1:" + port).toList();
     }
 
     LockClient client(Via via, int leaseSeconds, int... ports) {

@@ -29,9 +29,11 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -87,7 +89,24 @@ class MaintenanceTest {
             assertThat(rival.release(tryAcquire(rival, "b").orElseThrow().claim()))
                     .isTrue();
         }
-        assertThatThrownBy(() -> clients.backend(via, ports)).hasMessageContaining("two clusters");
+        if (via == Via.URI) {
+            assertThatThrownBy(() -> clients.backend(via, ports)).hasMessageContaining("two clusters");
+        } else {
+            Client jetcd = connectedToTwoClusters(ports);
+            assertThatThrownBy(() -> EtcdLocks.over(jetcd)).hasMessageContaining("two clusters");
+        }
+    }
+
+    /** jetcd sends requests only to the members that it has connected to, so the backend cannot check the others. */
+    private Client connectedToTwoClusters(int... ports) {
+        Client jetcd = clients.jetcd(ports);
+        ByteSequence key = ByteSequence.from("any", StandardCharsets.UTF_8);
+        Set<Long> clusters = new HashSet<>();
+        await().atMost(Duration.ofMinutes(1)).until(() -> {
+            clusters.add(jetcd.getKVClient().get(key).get().getHeader().getClusterId());
+            return clusters.size() == 2;
+        });
+        return jetcd;
     }
 
     /** The stub server refuses requests as a learner of etcd 3.6 does. Earlier versions use UNAVAILABLE. */
