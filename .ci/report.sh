@@ -101,7 +101,7 @@ total() {
     awk -F '[:,]' -v failed="$1" -v broken="$2" '
         /^\[[A-Z]+\] Tests run: .*, Skipped: [0-9]+$/ { passed += $2 - $4 - $6 - $8; failed += $4 + $6; skipped += $8 }
         END {
-            if (skipped) print "Skipped tests, which this machine could not run: " skipped
+            if (skipped) print "Skipped tests: " skipped
             printf "%d passed, %d failed%s\n", passed, failed, broken && !failed ? ", but the build FAILED" : ""
         }' "$log"
 }
