@@ -9,6 +9,7 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.TcpProxy;
@@ -104,6 +105,31 @@ class SplitVoteTest {
         three.servers.get(1).ask("SET", Deployment.lockKey("x"), "two 2", "PX", "30000");
         assertThat(holds.take(three.client(), "x", LEASE)).isEmpty();
         assertThat(three.servers.get(2).ask("EXISTS", Deployment.lockKey("x"))).isEqualTo(0L);
+    }
+
+    /** A release returns once a majority has applied it, so one server can still have the key of a free lock. */
+    @Test
+    void anAttemptThatOutlastsItsLeaseIsNotToldHeld() {
+        assertThatThrownBy(() -> tryBehindOneKeyAndOneSilentServer(Duration.ofMillis(300)))
+                .isInstanceOfSatisfying(
+                        LockStoreException.class,
+                        e -> assertThat(e.isTransient()).isTrue());
+    }
+
+    /** The silent server may complete a holder's majority. */
+    @Test
+    void aKeyThatBlocksUntilTheServerTimesOutIsARefusal() throws Exception {
+        assertThat(tryBehindOneKeyAndOneSilentServer(LEASE).grant()).isEmpty();
+    }
+
+    private static Attempt tryBehindOneKeyAndOneSilentServer(Duration lease) throws InterruptedException {
+        try (Deployment own = new Deployment(3).option("attempt", "4s")) {
+            own.initialise();
+            LockBackend client = own.client(Duration.ofSeconds(10));
+            own.servers.get(0).ask("SET", Deployment.lockKey("x"), "other 1", "PX", "30000");
+            own.proxies.get(2).replies(TcpProxy.Mode.HOLD);
+            return client.acquire(Holds.claim("x", lease), Duration.ZERO);
+        }
     }
 
     /** Proposals on broken connections arrive after their release. */

@@ -115,9 +115,13 @@ public final class Acquisition {
         this.owner = owner;
         this.leaseMillis = leaseMillis;
         this.sent = quorum.now();
-        this.cap = Math.min(quorum.terms().attemptMillis() * MILLI, leaseMillis * MILLI - Quorum.margin(leaseMillis));
+        this.cap = Math.min(quorum.terms().attemptMillis() * MILLI, usableLeaseNanos());
         this.budget = Math.min(budget, cap);
         split = new SplitVote(owner, this.budget);
+    }
+
+    private long usableLeaseNanos() {
+        return leaseMillis * MILLI - Quorum.margin(leaseMillis);
     }
 
     void start() {
@@ -323,7 +327,8 @@ public final class Acquisition {
     }
 
     private Runnable giveUp(Tally tally, long elapsed) {
-        if (tally.held() > 0) {
+        // If the lease ended the attempt, the other servers were only too slow, and a minority's keys prove no holder.
+        if (tally.held() > 0 && elapsed < usableLeaseNanos()) {
             return refuse(tally);
         }
         if (tally.tokenTooFarAhead()) {
