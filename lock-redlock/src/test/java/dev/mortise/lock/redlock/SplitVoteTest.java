@@ -18,11 +18,15 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.redisson.Redisson;
+import org.redisson.api.RedissonClient;
+import org.redisson.config.Config;
 
 /** A split vote must not be reported as "held" while no other owner has the lock. */
 @RealTime
@@ -109,7 +113,7 @@ class SplitVoteTest {
 
     /** A release returns once a majority has applied it, so one server can still have the key of a free lock. */
     @Test
-    void anAttemptThatOutlastsItsLeaseIsNotToldHeld() {
+    void aLeaseThatEndsBeforeTheServerTimesOutIsNotToldHeld() {
         assertThatThrownBy(() -> tryBehindOneKeyAndOneSilentServer(Duration.ofMillis(300)))
                 .isInstanceOfSatisfying(
                         LockStoreException.class,
@@ -117,18 +121,33 @@ class SplitVoteTest {
     }
 
     /** The silent server may complete a holder's majority. */
-    @Test
-    void aKeyThatBlocksUntilTheServerTimesOutIsARefusal() throws Exception {
-        assertThat(tryBehindOneKeyAndOneSilentServer(LEASE).grant()).isEmpty();
+    @ParameterizedTest
+    @ValueSource(longs = {2_100, 30_000})
+    void aLeaseLongerThanTheServersTimeoutIsToldHeld(long leaseMillis) throws Exception {
+        Attempt attempt = tryBehindOneKeyAndOneSilentServer(Duration.ofMillis(leaseMillis));
+        assertThat(attempt.grant()).isEmpty();
     }
 
+    /** A server's timeout is 2 s. Redisson keeps the silent connection for longer, so only the attempt's timer ends a round. */
     private static Attempt tryBehindOneKeyAndOneSilentServer(Duration lease) throws InterruptedException {
+        List<RedissonClient> clients = new ArrayList<>();
         try (Deployment own = new Deployment(3).option("attempt", "4s")) {
             own.initialise();
-            LockBackend client = own.client(Duration.ofSeconds(10));
+            for (TcpProxy proxy : own.proxies) {
+                Config config = new Config();
+                config.useSingleServer()
+                        .setAddress("redis://127.0.0.1:" + proxy.port())
+                        .setRetryAttempts(0)
+                        .setTimeout(20_000);
+                clients.add(Redisson.create(config));
+            }
+            LockBackend client =
+                    own.opened(RedlockLocks.over(clients, own.options(), Deployment.context(Duration.ofSeconds(10))));
             own.servers.get(0).ask("SET", Deployment.lockKey("x"), "other 1", "PX", "30000");
             own.proxies.get(2).replies(TcpProxy.Mode.HOLD);
             return client.acquire(Holds.claim("x", lease), Duration.ZERO);
+        } finally {
+            clients.forEach(client -> client.shutdown(0, 2, TimeUnit.SECONDS));
         }
     }
 

@@ -115,13 +115,9 @@ public final class Acquisition {
         this.owner = owner;
         this.leaseMillis = leaseMillis;
         this.sent = quorum.now();
-        this.cap = Math.min(quorum.terms().attemptMillis() * MILLI, usableLeaseNanos());
+        this.cap = Math.min(quorum.terms().attemptMillis() * MILLI, leaseMillis * MILLI - Quorum.margin(leaseMillis));
         this.budget = Math.min(budget, cap);
         split = new SplitVote(owner, this.budget);
-    }
-
-    private long usableLeaseNanos() {
-        return leaseMillis * MILLI - Quorum.margin(leaseMillis);
     }
 
     void start() {
@@ -327,8 +323,9 @@ public final class Acquisition {
     }
 
     private Runnable giveUp(Tally tally, long elapsed) {
-        // If the lease ended the attempt, the other servers were only too slow, and a minority's keys prove no holder.
-        if (tally.held() > 0 && elapsed < usableLeaseNanos()) {
+        // A short lease can end the attempt before any server has timed out. A minority's keys then prove no holder.
+        boolean cutShort = elapsed >= cap && cap < quorum.nodeTimeout();
+        if (tally.held() > 0 && !cutShort) {
             return refuse(tally);
         }
         if (tally.tokenTooFarAhead()) {
