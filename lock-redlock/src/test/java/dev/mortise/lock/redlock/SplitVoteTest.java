@@ -115,9 +115,12 @@ class SplitVoteTest {
     @Test
     void aLeaseThatEndsBeforeTheServerTimesOutIsNotToldHeld() {
         assertThatThrownBy(() -> tryBehindOneKeyAndOneSilentServer(Duration.ofMillis(300)))
-                .isInstanceOfSatisfying(
-                        LockStoreException.class,
-                        e -> assertThat(e.isTransient()).isTrue());
+                .isInstanceOfSatisfying(LockStoreException.class, e -> {
+                    assertThat(e.isTransient()).isTrue();
+                    assertThat(e.mayHaveTakenEffect())
+                            .as("the caller must release the keys that it got")
+                            .isTrue();
+                });
     }
 
     /** The silent server may complete a holder's majority. */
