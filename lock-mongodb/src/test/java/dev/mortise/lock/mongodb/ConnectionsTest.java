@@ -92,9 +92,21 @@ class ConnectionsTest {
         }
     }
 
+    /** Without the pings, each dropped connection would cost a call its whole timeout. */
     @Test
-    void noCallFailsAfterAWholeIdlePoolWasDropped() throws Exception {
-        // The pings leave a quarter of the timeout for eight new logins, which take seconds on a busy machine.
+    void atTheDefaultTimeoutOneCallReplacesADroppedPool() throws Exception {
+        try (LockBackend backend = open("?maxPoolSize=8", Duration.ofSeconds(3))) {
+            burst(backend, 8);
+            Thread.sleep(IDLE_MILLIS);
+            network.dropSilently(start);
+            burst(backend, 1);
+            burst(backend, 8);
+        }
+    }
+
+    @Test
+    void withALongTimeoutALargeBurstSurvivesADroppedPool() throws Exception {
+        // The pings leave a quarter of the timeout for eight new logins. The store's page has the limit at the default.
         try (LockBackend backend = open("?maxPoolSize=8", CALL_TIMEOUT.multipliedBy(3))) {
             burst(backend, 200);
             Thread.sleep(IDLE_MILLIS);
