@@ -583,7 +583,7 @@ class EtcdConnectionFaultTest {
             other.join();
             assertThat(keys()).isZero();
         }
-        assertThat(granted).isBetween(1, 200);
+        assertThat(granted).as("races of 200 that the grant won").isBetween(10, 190);
     }
 
     /** The lock becomes free, and the response to the waiter's next request is lost. */

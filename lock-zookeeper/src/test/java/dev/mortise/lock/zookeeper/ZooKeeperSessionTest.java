@@ -249,7 +249,7 @@ class ZooKeeperSessionTest {
             other.join();
             assertThat(nodes(claim)).isEmpty();
         }
-        assertThat(granted).isBetween(1, 200);
+        assertThat(granted).as("races of 200 that the grant won").isBetween(10, 190);
     }
 
     /** A renewal without a response has an unknown result, and does not end the lease. */
