@@ -1,4 +1,4 @@
-# What ./verify prints about a Maven run. It sources this file, and sets $log, $started, $tier, $seeds and $module.
+# What ./verify prints about a Maven run. It sources this file, and sets $log, $started, $tier, $seeds, $module and $plain.
 
 # Reads Maven's output, and prints a line when a module starts and when its tests have ended.
 progress() {
@@ -96,6 +96,16 @@ list_failures() {
     done
 }
 
+left_out() {
+    cat <<'END'
+
+Left out of this run:
+  ./verify --faults    the lint, store faults, MariaDB, H2, SQLite, MongoDB, and the other modules' quick tests
+  ./verify MODULE      a module's real-time and slow tests, with TLS, MySQL, Redis Sentinel and Redis Cluster
+  ./verify --thorough  packaging, longer stress tests, and every release beside this build
+END
+}
+
 # Prints the last line. Arguments: the number of classes that never ended, and whether the run has failed.
 total() {
     awk -F '[:,]' -v failed="$1" -v broken="$2" '
@@ -123,6 +133,7 @@ summarize() {
         } >&2
     fi
     kit_table
+    [ -z "$plain" ] || left_out
     total "$(printf '%s\n' "$failures" | grep -c 'crashed or timed out' || :)" "$broken"
     [ -z "$broken" ]
 }

@@ -15,7 +15,6 @@
   <description>The client API (dev.mortise.lock) and the interface for authors of backends (dev.mortise.lock.spi).</description>
 
   <properties>
-    <mortise.forks>3</mortise.forks>
     <mortise.javadoc-on-class-path>false</mortise.javadoc-on-class-path>
   </properties>
 

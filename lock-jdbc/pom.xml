@@ -16,7 +16,6 @@
 
   <properties>
     <mortise.javadoc-on-class-path>false</mortise.javadoc-on-class-path>
-    <mortise.runs-after>lock-redis</mortise.runs-after>
   </properties>
 
   <dependencies>

@@ -14,10 +14,6 @@
   <name>Mortise: locks in MongoDB</name>
   <description>Locks in MongoDB, with fencing tokens.</description>
 
-  <properties>
-    <mortise.runs-after>lock-etcd</mortise.runs-after>
-  </properties>
-
   <dependencies>
     <dependency>
       <groupId>dev.mortise</groupId>

@@ -14,10 +14,6 @@
   <name>Mortise: Redlock</name>
   <description>Locks in a majority of independent Redis servers, with fencing tokens.</description>
 
-  <properties>
-    <mortise.runs-after>lock-zookeeper</mortise.runs-after>
-  </properties>
-
   <dependencies>
     <dependency>
       <groupId>dev.mortise</groupId>

@@ -14,10 +14,6 @@
   <name>Mortise: the compatibility kit</name>
   <description>Tests for authors of backends: extend LockTck, and each rule of docs/spec.md is a test.</description>
 
-  <properties>
-    <mortise.forks>3</mortise.forks>
-  </properties>
-
   <dependencies>
     <dependency>
       <groupId>dev.mortise</groupId>

@@ -14,10 +14,6 @@
   <name>Mortise: locks in ZooKeeper</name>
   <description>Locks in a ZooKeeper ensemble, with fencing tokens: consensus.</description>
 
-  <properties>
-    <mortise.runs-after>lock-mongodb</mortise.runs-after>
-  </properties>
-
   <dependencies>
     <dependency>
       <groupId>dev.mortise</groupId>

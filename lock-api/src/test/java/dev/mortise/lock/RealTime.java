@@ -8,8 +8,9 @@ import java.lang.annotation.Target;
 import org.junit.jupiter.api.Tag;
 
 /**
- * Leaves a test out of the first tier; CI runs it. It is for tests that inject a store fault, start client processes,
- * wait for a real clock, or need a further server or deployment.
+ * Leaves a test out of the first tier, and out of CI unless it is {@link InCi}. {@code ./verify MODULE} runs it, also
+ * with {@code --faults}. It is for tests that inject a store fault, start client processes, wait for a real clock, or
+ * need a further server or deployment.
  */
 @Tag("real-time")
 @net.jqwik.api.Tag("real-time")

@@ -7,8 +7,8 @@ import java.lang.annotation.Target;
 import org.junit.jupiter.api.Tag;
 
 /**
- * Leaves a test out of CI; only {@code ./verify MODULE} and {@code ./verify --thorough} run it. A safety test
- * may carry this only if a kit rule covers it on the same store.
+ * Only {@code ./verify MODULE} and {@code ./verify --thorough} run this test. A safety test may carry this only if a
+ * kit rule covers it on the same store in {@code ./verify --faults MODULE}.
  */
 @Tag("slow")
 @Retention(RetentionPolicy.RUNTIME)

@@ -5,6 +5,7 @@ import java.util.Locale;
 /** The tiers of {@code CONTRIBUTING.md}. Each contains those before it. A Maven profile selects one. */
 public enum TestTier {
     FIRST,
+    CI,
     FAULTS,
     MODULE,
     THOROUGH;

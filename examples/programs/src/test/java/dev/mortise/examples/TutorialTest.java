@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.ChildJvm;
+import dev.mortise.lock.InCi;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.etcd.EtcdServer;
 import dev.mortise.lock.tck.Faults;
@@ -19,6 +20,7 @@ import org.junit.jupiter.api.Test;
 
 /** Runs the programs of the README and the tutorial as they are printed. */
 @RealTime
+@InCi("the README's programs")
 class TutorialTest extends Programs {
     @Test
     void theReadmesProgramWritesItsFile() throws Exception {

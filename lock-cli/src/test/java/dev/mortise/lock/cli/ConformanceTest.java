@@ -50,6 +50,18 @@ class ConformanceTest {
         }
     }
 
+    @Test
+    void plainVerifyAndCiSelectTheSameRows() throws IOException {
+        List<String> selected = ConformanceTable.rows().stream()
+                .filter(row -> ConformanceTable.FULL_IN_CI.contains(row.test()))
+                .map(row -> row.module() + ":" + row.test())
+                .toList();
+        assertThat(Files.readAllLines(Path.of("../verify")))
+                .filteredOn(line -> line.matches("lock-\\w+:\\w+"))
+                .hasSameSizeAs(ConformanceTable.FULL_IN_CI)
+                .hasSameElementsAs(selected);
+    }
+
     private static JsonObject report(String passed, String skipped, int generated) {
         return JsonParser.parseString("""
                 {"serverVersion": "Redis 7.0", "run": {"generatedScenarios": %d, "generatedSchedules": 1},

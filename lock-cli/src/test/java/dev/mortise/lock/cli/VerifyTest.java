@@ -7,10 +7,15 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Runs {@code ./verify} with this project's POM on two small modules, of which the second depends on the first. */
+/**
+ * Runs {@code ./verify} with this project's POM on three small modules. The second stands for a store and depends on
+ * the first. The third stands for the modules that the plain command leaves out.
+ */
 @Slow("tests the build, not the product")
 class VerifyTest extends CommandTest {
     private static final String PASSES = "";
@@ -18,12 +23,16 @@ class VerifyTest extends CommandTest {
 
     @BeforeEach
     void createProject() throws IOException {
-        Files.copy(Path.of("../verify"), folder.resolve("verify"));
+        write(
+                "verify",
+                Files.readString(Path.of("../verify"))
+                        .replaceFirst("core=.*\nstores='[^']*'", "core=first stores=second:SecondTest"));
         write(".ci/report.sh", Files.readString(Path.of("../.ci/report.sh")));
         write("bom/pom.xml", Files.readString(Path.of("../bom/pom.xml")));
         String pom = Files.readString(Path.of("../pom.xml"))
                 .replaceAll("<module>(?!bom<).*</module>", "")
-                .replaceFirst("</modules>", "<module>first</module><module>second</module></modules>")
+                .replaceFirst(
+                        "</modules>", "<module>first</module><module>second</module><module>third</module></modules>")
                 .replaceFirst("(<mortise.fork-timeout-seconds>)\\d+", "$120");
         write("pom.xml", pom);
         String version = pom.split("</?version>", 3)[1];
@@ -36,6 +45,7 @@ class VerifyTest extends CommandTest {
         String first = "<dependency><groupId>dev.mortise</groupId><artifactId>first</artifactId><version>" + version
                 + "</version></dependency>";
         write("second/pom.xml", module.formatted(version, "second", first));
+        write("third/pom.xml", module.formatted(version, "third", ""));
     }
 
     private void write(String file, String text) throws IOException {
@@ -81,8 +91,9 @@ class VerifyTest extends CommandTest {
 
         // The report of the deleted test remains.
         tests(PASSES, PASSES);
-        Mortise passed = shell("rm second/src/test/java/my/* second/target/test-classes/my/*; sh verify");
-        assertThat(passed.exit()).as(passed.err()).isZero();
+        recordingTest("first", "Api");
+        assertThat(testsRunBy("rm first/src/test/java/my/* first/target/test-classes/my/*; sh verify"))
+                .containsOnly("Api");
     }
 
     @Test
@@ -123,8 +134,58 @@ class VerifyTest extends CommandTest {
                 store|server|rules passed|failed|not run|reports
                 PostgreSQL, rows|PostgreSQL 15.18|44|0 + 1 known|2|first/target/lock-tck
                 The HTML reports say why a rule was not run.
+
+                Left out of this run:
+                |./verify --faults|the lint, store faults, MariaDB, H2, SQLite, MongoDB, and the other modules' quick tests
+                |./verify MODULE|a module's real-time and slow tests, with TLS, MySQL, Redis Sentinel and Redis Cluster
+                |./verify --thorough|packaging, longer stress tests, and every release beside this build
                 2 passed, 0 failed
                 """);
+    }
+
+    /** Adds a test that records its name and its JVM. */
+    private void recordingTest(String module, String name, String... tags) throws IOException {
+        Files.createDirectories(folder.resolve(module + "/target/classes")); // The lint warns of a missing path.
+        String annotations = Stream.of(tags).map("@Tag(\"%s\")"::formatted).collect(Collectors.joining());
+        write("%s/src/test/java/dev/mortise/lock/%1$s/%sTest.java".formatted(module, name), """
+                package dev.mortise.lock.%s;
+                import java.nio.file.*;
+                import org.junit.jupiter.api.*;
+                %s class %sTest {
+                    @Test void works() throws Exception {
+                        Files.writeString(Path.of("../ran/%3$s"), "" + ProcessHandle.current().pid());
+                    }
+                }""".formatted(
+                        module, annotations, name));
+    }
+
+    private String[] testsRunBy(String command) throws Exception {
+        Mortise run = shell("rm -rf ran; mkdir ran; " + command);
+        assertThat(run.exit()).as(run.out() + run.err()).isZero();
+        return folder.resolve("ran").toFile().list();
+    }
+
+    @Test
+    void eachCommandRunsItsOwnTests() throws Exception {
+        recordingTest("first", "Api");
+        recordingTest("second", "Second");
+        recordingTest("second", "Quick");
+        recordingTest("second", "Fault", "real-time");
+        recordingTest("second", "Kept", "real-time", "in-ci");
+        recordingTest("second", "Slow", "slow");
+        recordingTest("third", "Other");
+
+        assertThat(testsRunBy("sh verify")).containsOnly("Api", "Second");
+        assertThat(folder.resolve("third/target/test-classes")).doesNotExist();
+        assertThat(testsRunBy("mvn -B spotless:apply -pl '!bom' verify"))
+                .containsOnly("Api", "Second", "Quick", "Other");
+        assertThat(testsRunBy("sh verify --faults")).containsOnly("Api", "Second", "Quick", "Other", "Kept");
+        assertThat(folder.resolve("ran/Second"))
+                .as("the only test JVM")
+                .hasSameTextualContentAs(folder.resolve("ran/Quick"))
+                .hasSameTextualContentAs(folder.resolve("ran/Kept"));
+        assertThat(testsRunBy("sh verify --faults second")).containsOnly("Second", "Quick", "Kept", "Fault");
+        assertThat(testsRunBy("sh verify second")).containsOnly("Second", "Quick", "Kept", "Fault", "Slow");
     }
 
     @Test

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
+import dev.mortise.lock.InCi;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.RealTime;
@@ -70,6 +71,7 @@ class EarlyRevocationTest {
     /** The holder learns of the loss at its next renewal, but may have started work that lasts until its deadline. */
     @ParameterizedTest
     @EnumSource
+    @InCi("a lease that etcd revokes before its deadline")
     void revokedLeaseKeepsOthersOut(Via via) throws Exception {
         try (EtcdServer server = new EtcdServer();
                 Clients clients = new Clients()) {

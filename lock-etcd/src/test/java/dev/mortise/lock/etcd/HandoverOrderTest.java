@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
+import dev.mortise.lock.InCi;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.TestSeed;
@@ -78,6 +79,7 @@ class HandoverOrderTest {
 
     @ParameterizedTest
     @EnumSource
+    @InCi("a hand-over between a waiter's requests")
     void onlyTheWrongVariantsGiveTwoHolders(Variant variant) throws Exception {
         try (EtcdServer server = new EtcdServer();
                 Clients clients = new Clients()) {

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
+import dev.mortise.lock.InCi;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.RealTime;
@@ -70,6 +71,7 @@ class QuarantineTest extends InterceptedFixture {
     }
 
     @Test
+    @InCi("a close after an early revocation")
     void releaseDuringCloseKeepsARevokedHoldersMarker() throws Exception {
         Grant held = tryAcquire().orElseThrow();
         server.revokeLeases();
@@ -89,6 +91,7 @@ class QuarantineTest extends InterceptedFixture {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
+    @InCi("a resent acquire after an early revocation")
     void repeatedAcquireKeepsARevokedHoldersMarker(boolean lossKnown) throws Exception {
         Grant held = tryAcquire().orElseThrow();
         server.revokeLeases();

@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
+import dev.mortise.lock.InCi;
 import dev.mortise.lock.Load;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
@@ -124,6 +125,7 @@ class AdvisoryFailoverTest {
      * a cancelled wait for the standby lets a commit succeed with a warning.
      */
     @Test
+    @InCi("a primary that has lost its synchronous standby")
     void isolatedPrimaryConfirmsNothing() throws Exception {
         synchronous();
         LockBackend old = of(primary, "old");

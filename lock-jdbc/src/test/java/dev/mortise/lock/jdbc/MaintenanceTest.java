@@ -8,6 +8,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import com.zaxxer.hikari.HikariDataSource;
+import dev.mortise.lock.InCi;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
@@ -59,6 +60,7 @@ class MaintenanceTest {
     /** The user has all rights, so the server itself would let it write. */
     @ParameterizedTest
     @MethodSource("innoDb")
+    @InCi("a client that stays with a former primary")
     void aDemotedPrimaryGrantsAndRenewsNothing(TestStore.Kind kind) throws Exception {
         MariaDbServer server = server(kind);
         MariaDbStore store = resources.add(new MariaDbStore(server, "table"));

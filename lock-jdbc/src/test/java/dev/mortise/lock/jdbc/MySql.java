@@ -16,7 +16,7 @@ final class MySql {
 
     private MySql() {}
 
-    /** Drops the MySQL kinds below the module tier. CI runs only the kit on MySQL. */
+    /** Drops the MySQL kinds below the module tier. {@code --faults lock-jdbc} runs only the kit on MySQL. */
     static <E extends Enum<E>> Stream<E> ifInTier(Stream<E> kinds) {
         return kinds.filter(kind -> !kind.name().startsWith("MYSQL") || TestTier.MODULE.isIncluded());
     }

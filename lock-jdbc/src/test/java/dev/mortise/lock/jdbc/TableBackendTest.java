@@ -9,6 +9,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.InCi;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
@@ -111,6 +112,7 @@ class TableBackendTest extends EachKindSuite {
     @ParameterizedTest
     @ValueSource(longs = {100, 101, 250, 999})
     @RealTime
+    @InCi("leases that end only milliseconds early, as after rounding")
     void endsByItselfAndNotBefore(long millis) {
         Duration lease = Duration.ofMillis(millis);
         for (int i = 0; i < 3; i++) {

@@ -25,7 +25,7 @@ import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 
-@Slow("elections in a replica set; CI has only a short run of MongoDB")
+@Slow("elections in a replica set; KilledServerTest covers a killed primary")
 class FailoverTest {
     private static final Duration LONG = Duration.ofMinutes(2);
     private static final String WEAK = "/?w=1&journal=false&readPreference=nearest&readConcernLevel=available";

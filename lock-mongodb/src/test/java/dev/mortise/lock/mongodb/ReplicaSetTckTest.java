@@ -1,5 +1,6 @@
 package dev.mortise.lock.mongodb;
 
+import dev.mortise.lock.InCi;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.StoreTck;
@@ -7,6 +8,7 @@ import java.io.IOException;
 
 /** Checks the rules of {@code docs/spec.md} on three members. */
 @RealTime
+@InCi("the kit's short run on MongoDB")
 class ReplicaSetTckTest extends StoreTck {
     @Override
     protected Store store() throws IOException {

@@ -499,7 +499,8 @@ class ClusterTest {
 
     /** The client discovers by itself that a replica has taken over the slots. */
     @Test
-    @Slow("rules 6.3 and 6.4 under LEADER_KILLED; adds a lease that survives a takeover from a live master")
+    @Slow("rules 6.3 and 6.4 under LEADER_KILLED in RedisClusterTckTest, which CI does not run;"
+            + " adds a lease that survives a takeover from a live master")
     void aReplicaMayTakeOver() throws Exception {
         RedisServer old = cluster.masters.get(2);
         try (RedisServer replica = RedisCluster.node()) {

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.InCi;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
@@ -80,7 +81,8 @@ class SentinelTest {
 
     /** Runs several cases against one deployment with three sentinels. The last one kills the master. */
     @Test
-    @Slow("rules 6.3 and 6.4 under LEADER_KILLED; adds failing sentinels and the application's own client")
+    @Slow("rules 6.3 and 6.4 under LEADER_KILLED in RedisSentinelTckTest, which CI does not run;"
+            + " adds failing sentinels and the application's own client")
     void locksWorkThroughAFailover() throws Exception {
         try (RedisSentinels all = new RedisSentinels(3, null, null)) {
             try (LockBackend backend = all.connect()) {
@@ -239,6 +241,7 @@ class SentinelTest {
 
     /** The former master accepts writes for another ten seconds, but the client must not send it any. */
     @Test
+    @InCi("a failover from a live master")
     void aPlannedFailoverGrantsNoLockTwice() throws Exception {
         try (RedisSentinels all = new RedisSentinels(1, null, null);
                 LockBackend before = all.connect()) {

@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
+import dev.mortise.lock.InCi;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
@@ -107,6 +108,7 @@ class MembershipTest {
     }
 
     @Test
+    @InCi("clients with different lists of servers")
     void twoEmptyServersDoNotOutvoteAMember() {
         deployment.add(new RedisServer());
         assertThatThrownBy(() -> client(uri(0, 3, 4))).hasMessageContaining("not the recorded members");
@@ -143,6 +145,7 @@ class MembershipTest {
     }
 
     @Test
+    @InCi("the replacement of a server")
     void replacementIsSafeWhileTheOldServerAndItsClientsRun() throws Exception {
         LockBackend rival = client(uri(0, 1, 3));
         LockBackend holder = holderWithoutServer1();

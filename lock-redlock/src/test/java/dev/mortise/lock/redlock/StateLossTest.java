@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
+import dev.mortise.lock.InCi;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.redis.RedisServer;
@@ -133,6 +134,7 @@ class StateLossTest {
 
     /** A server that restarts from an old snapshot has outdated fences and an outdated holder, which must not count. */
     @Test
+    @InCi("a server that restarts with old data")
     void oldDataOfARestartedServerDoesNotCount() throws InterruptedException {
         five();
         LockBackend a = five.client();

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
+import dev.mortise.lock.InCi;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.RealTime;
@@ -61,6 +62,7 @@ class SessionLimitsTest {
      * holder.
      */
     @Test
+    @InCi("a server that shortens a session")
     void loweredSessionTimeoutCausesNoSecondHolder() throws Exception {
         try (ZooKeeperServer server = new ZooKeeperServer("maxSessionTimeout=30000");
                 TcpProxy proxy = new TcpProxy(server.port());

@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
+import dev.mortise.lock.InCi;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.zookeeper.ProxiedClient.RenewalResult;
@@ -133,6 +134,7 @@ class ZooKeeperFaultTest {
      * Clients that reach only the partitioned leader get no grant or renewal, and their locks pass to other clients.
      */
     @Test
+    @InCi("clients that reach only the partitioned leader")
     void theLeaderIsCutFromItsPeers() throws Exception {
         int server = three.leader();
         load(2);

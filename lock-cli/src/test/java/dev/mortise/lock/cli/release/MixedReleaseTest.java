@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import com.mongodb.client.MongoCollection;
 import com.mongodb.client.model.Filters;
+import dev.mortise.lock.InCi;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.ReleasedApi;
 import dev.mortise.lock.TestTier;
@@ -43,6 +44,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 /** Each release and the current build share each store, as they do during a rolling upgrade or a rollback. */
 @RealTime
+@InCi("the latest release beside this build")
 @ParameterizedClass
 @MethodSource("releases")
 class MixedReleaseTest {

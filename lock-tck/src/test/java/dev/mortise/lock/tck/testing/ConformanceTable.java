@@ -21,6 +21,10 @@ import java.util.regex.Pattern;
 
 /** The table in docs/conformance.md, which lists the only rules that each store may skip or fail. */
 public final class ConformanceTable {
+    /** One store of each kind. CI runs the kit on them with its faults, and plain {@code ./verify} without. */
+    public static final Set<String> FULL_IN_CI = Set.of(
+            "RedisTckTest", "RedlockTckTest", "ThreeMembersTckTest", "ZooKeeperTckTest", "PostgresAdvisoryTckTest");
+
     static final boolean SHORT_REQUESTED = Boolean.getBoolean("mortise.tck.short");
     static final Path FILE = Path.of("../docs/conformance.md");
     private static final Pattern RULE = Pattern.compile("\\d+\\.\\d+");
@@ -33,8 +37,14 @@ public final class ConformanceTable {
             String store, String module, String test, int passed, List<String> skipped, List<String> knownFailures) {
         /** Whether the current tier gives this row the kit's short run at most. */
         public boolean runsShort() {
-            TestTier full = usesOwnClient() || store.matches("(MySQL|MongoDB).*") ? TestTier.MODULE : TestTier.FAULTS;
-            return SHORT_REQUESTED || !full.isIncluded();
+            return SHORT_REQUESTED || !firstFullRun().isIncluded();
+        }
+
+        private TestTier firstFullRun() {
+            if (FULL_IN_CI.contains(test)) {
+                return TestTier.CI;
+            }
+            return usesOwnClient() || store.matches("(MySQL|MongoDB).*") ? TestTier.MODULE : TestTier.FAULTS;
         }
 
         boolean usesOwnClient() {

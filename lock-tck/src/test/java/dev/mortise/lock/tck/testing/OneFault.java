@@ -13,7 +13,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.function.BooleanSupplier;
 
-/** Tests the kit's fault rules with a single fault, for the stores whose full run is too slow for CI. */
+/** Tests the kit's fault rules with a single fault, for the stores whose full run is too slow for {@code --faults}. */
 public final class OneFault implements Store, Faults {
     private final Store store;
     private final Faults faults;

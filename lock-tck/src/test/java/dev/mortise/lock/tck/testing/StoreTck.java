@@ -60,7 +60,7 @@ public abstract class StoreTck extends LockTck {
         private static final String SCENARIOS = "mortise.tck.scenarios";
         private static final int SCENARIOS_REQUESTED = Integer.getInteger(SCENARIOS, Settings.SCENARIOS);
 
-        /** A row over an application's client repeats another row's protocol, so CI's number is enough in any tier. */
+        /** A row over an application's client repeats another row's protocol, so this number is enough in any tier. */
         private static final int MOST_SCENARIOS_OVER_CLIENT = 20;
 
         @Override
