@@ -24,7 +24,9 @@ public final class RuleFilter implements PostDiscoveryFilter {
         return FilterResult.includedIf(!(test.getSource().orElse(null) instanceof MethodSource source
                 && StoreTck.class.isAssignableFrom(source.getJavaClass())
                 && ruleOf(source.getJavaMethod())
-                        .filter(rule -> isLeftToCi(rule) || kitSkips(source.getJavaClass(), rule))
+                        .filter(rule ->
+                                !firstTierOf(source.getJavaClass(), rule).isIncluded()
+                                        || kitSkips(source.getJavaClass(), rule))
                         .isPresent()));
     }
 
@@ -34,10 +36,18 @@ public final class RuleFilter implements PostDiscoveryFilter {
                 .map(name -> Rule.valueOf(name.replaceFirst("rule_(\\d+_\\d+)_.*", "R$1")));
     }
 
-    /** These rules wait for timeouts and reconnects, which takes half of ZooKeeper's short run. */
-    private static boolean isLeftToCi(Rule rule) {
-        return RuleTest.rules(RuleTest.Method.TRIAL, RuleTest.Method.CUTS).contains(rule)
-                && !TestTier.FAULTS.isIncluded();
+    /**
+     * Cuts and trials wait for timeouts and reconnects, which takes half of a short run. The kit plays an SQL store's
+     * cuts only for a test that asks for their verdict.
+     */
+    private static TestTier firstTierOf(Class<?> test, Rule rule) {
+        ConformanceTable.Row row = ConformanceTable.rowOf(test);
+        boolean furtherSqlStore = row.module().equals("lock-jdbc") && !ConformanceTable.FULL_IN_CI.contains(row.test());
+        return switch (RuleTest.of(rule).method()) {
+            case CUTS -> furtherSqlStore ? TestTier.FAULTS : TestTier.FIRST;
+            case TRIAL -> furtherSqlStore ? TestTier.FAULTS : TestTier.CI;
+            default -> TestTier.FIRST;
+        };
     }
 
     static boolean kitSkips(Class<?> test, Rule rule) {
