@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
+import dev.mortise.lock.InCi;
 import dev.mortise.lock.Load;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
@@ -144,9 +145,11 @@ class EtcdFaultTest {
      * more time than the new leader gives its lease.
      */
     @Test
+    @InCi("a renewal that only a former leader confirms")
     void deposedLeaderCannotRenew() throws Exception {
-        Duration lease = Duration.ofSeconds(20);
-        Duration frozen = Duration.ofSeconds(4);
+        // The lease must outlast the test. Its drift allowance of 1% must stay far below the freeze, or hide the fault.
+        Duration lease = Duration.ofMinutes(2);
+        Duration frozen = Duration.ofSeconds(6);
         int leader = cluster.leader();
         // These clients know only the leader, and each has its own connection.
         ClientProxies only = new ClientProxies(List.of(cluster.member(leader)));
@@ -193,12 +196,10 @@ class EtcdFaultTest {
         }
     }
 
-    /** Returns the remaining seconds of a key's lease, as this member reports them; 0 if the key is gone. */
+    /** Returns the remaining seconds of a key's lease, as this member reports them. */
     private static long left(EtcdServer member, String key) {
         String found = member.ctl("get", key, "-w", "fields");
-        if (field(found, "Count").equals("0")) {
-            return 0;
-        }
+        assertThat(field(found, "Count")).as("the holder's key").isEqualTo("1");
         String lease = field(found, "Lease");
         String told = member.ctl("lease", "timetolive", Long.toHexString(Long.parseLong(lease)), "-w", "fields");
         return Long.parseLong(field(told, "TTL"));
