@@ -129,8 +129,8 @@ final class Adoption {
         done.complete(Optional.of(holds.add(hold, 0)));
     }
 
-    /** Requires the mutex. */
     void close() {
+        assert context.holdsMutex();
         heirs.clear();
     }
 }

@@ -102,6 +102,7 @@ public final class EngineContext {
     }
 
     Alarms alarms() {
+        assert holdsMutex();
         return alarms;
     }
 
@@ -130,8 +131,13 @@ public final class EngineContext {
         mutex.unlock();
     }
 
-    /** A random delay between half of {@code nanos} and all of it. Requires the mutex. */
+    boolean holdsMutex() {
+        return mutex.isHeldByCurrentThread();
+    }
+
+    /** A random delay between half of {@code nanos} and all of it. */
     long jitter(long nanos) {
+        assert holdsMutex();
         return nanos / 2 + jitter.nextLong(nanos / 2 + 1);
     }
 
@@ -155,8 +161,8 @@ public final class EngineContext {
         return closed.isDone();
     }
 
-    /** Requires the mutex. */
     void markClosed() {
+        assert holdsMutex();
         closed.complete(null);
     }
 

@@ -54,6 +54,7 @@ final class HoldTable {
     /** This client's live hold of the name, if there is one. */
     @Nullable
     Hold ownHold(String name) {
+        assert context.holdsMutex();
         Hold hold = holds.get(name);
         if (hold != null && hold.isExpired(context.now())) {
             lose(hold, Loss.Reason.EXPIRED);
@@ -69,6 +70,7 @@ final class HoldTable {
     }
 
     Lease add(Hold hold, long took) {
+        assert context.holdsMutex();
         String name = hold.claim().name();
         Hold before = holds.get(name);
         if (before != null) {
@@ -160,6 +162,7 @@ final class HoldTable {
     }
 
     void renew(List<Hold> batch, Executor on) {
+        assert context.holdsMutex();
         List<Grant> grants = new ArrayList<>(batch.size());
         for (Hold hold : batch) {
             hold.renewalSent();
@@ -238,6 +241,7 @@ final class HoldTable {
 
     /** Removes the hold locally. The caller must release its claim in the store. */
     void end(Hold hold, Hold.State state) {
+        assert context.holdsMutex();
         holds.remove(hold.claim().name(), hold);
         hold.finish(state, context.alarms());
     }
@@ -263,6 +267,7 @@ final class HoldTable {
 
     /** Tells the holder, the listeners and the log that a hold, which has ended, was lost. */
     void notifyLoss(Hold hold, Loss.Reason reason) {
+        assert context.holdsMutex();
         String name = hold.claim().name();
         notifyLoss(
                 hold,
@@ -388,6 +393,7 @@ final class HoldTable {
 
     /** Ends all holds as lost, and returns them. The caller must release their claims. */
     List<Hold> close() {
+        assert context.holdsMutex();
         List<Hold> all = List.copyOf(holds.values());
         for (Hold hold : all) {
             end(hold, Hold.State.LOST);

@@ -40,6 +40,7 @@ final class LogLimit {
 
     /** Returns whether the caller should log the message. If not, it is counted. */
     boolean admits(String message) {
+        assert context.holdsMutex();
         if (logged == 0 || Nanos.reached(context.now(), windowEnd)) {
             windowEnd = context.now() + WINDOW_NANOS;
             logged = 0;

@@ -47,6 +47,7 @@ final class Outages {
 
     /** Records a retryable failure, and returns when to retry. */
     long failed(String name, Throwable failure) {
+        assert context.holdsMutex();
         long now = context.now();
         Outage before = outages.get(name);
         Outage outage = before == null
@@ -62,6 +63,7 @@ final class Outages {
 
     /** The store has responded to an acquire of this name. */
     void responded(String name) {
+        assert context.holdsMutex();
         if (outages.remove(name) != null) {
             undos.retryNow(name);
         }
@@ -69,6 +71,7 @@ final class Outages {
 
     /** No waiter retries this name any more. */
     void forget(String name) {
+        assert context.holdsMutex();
         outages.remove(name);
     }
 
@@ -90,6 +93,7 @@ final class Outages {
 
     /** Reads the holder from the store. Concurrent checks share one request. */
     void check(String name, Finding result) {
+        assert context.holdsMutex();
         List<Finding> waiting = checks.computeIfAbsent(name, n -> new ArrayList<>());
         waiting.add(result);
         if (waiting.size() > 1) {

@@ -71,6 +71,7 @@ final class Shutdown {
 
     /** Requires the mutex, and so does completing the future. */
     void awaitOnClose(Hold hold, CompletableFuture<Boolean> release) {
+        assert context.holdsMutex();
         releases.put(hold, release);
         CompletableFuture<?> unused = release.whenComplete((live, failure) -> releases.remove(hold));
     }

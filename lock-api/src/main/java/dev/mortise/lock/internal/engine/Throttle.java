@@ -77,6 +77,7 @@ final class Throttle {
 
         /** Leaves the queue, or frees the slot for the next request. Idempotent. */
         void end() {
+            assert context.holdsMutex();
             if (queued) {
                 queued = false;
                 firsts.remove(this);
@@ -95,6 +96,7 @@ final class Throttle {
 
     /** Runs {@code send} when a slot is free, which may be now. The rank is as for {@link #retry}. */
     Request first(long rank, Consumer<Request> send) {
+        assert context.holdsMutex();
         return add(firsts, new Request(true, rank, send));
     }
 
@@ -105,6 +107,7 @@ final class Throttle {
      * @param rank a time; the retry with the earliest goes first
      */
     Request retry(boolean needsSlot, long rank, Consumer<Request> send) {
+        assert context.holdsMutex();
         return add(retries, new Request(needsSlot, rank, send));
     }
 

@@ -107,6 +107,7 @@ final class Undos {
     }
 
     private void add(Claim claim, long token, boolean again) {
+        assert context.holdsMutex();
         Undo undo = new Undo(claim, token, again, context.now() + context.expiryBound(claim));
         undos.add(undo);
         markUnacknowledged(undo);
@@ -295,6 +296,7 @@ final class Undos {
 
     /** Skips the back-off of this name's failed releases, whose claims may block a waiter. */
     void retryNow(String name) {
+        assert context.holdsMutex();
         for (Undo undo : unacknowledged.getOrDefault(name, Set.of())) {
             if (undo.retry != null) {
                 send(undo);
@@ -307,6 +309,7 @@ final class Undos {
      * none for a call timeout.
      */
     void hurry(CompletableFuture<Void> done) {
+        assert context.holdsMutex();
         allDone = done;
         CompletableFuture<Void> unused =
                 done.thenRun(() -> List.of(retried, givenUp).forEach(LogLimit::flush));

@@ -260,6 +260,7 @@ final class Waiter {
 
     /** Starts an attempt with a new owner. Unless {@link #send} follows, another caller's release carries it. */
     Claim beginAttempt(long lastWaiter, boolean neverRenewed) {
+        assert context.holdsMutex();
         cancelAlarm();
         call = null;
         sendsItself = false;
@@ -311,6 +312,7 @@ final class Waiter {
      * that call is this waiter's own.
      */
     boolean abandonCall(Undos undos) {
+        assert context.holdsMutex();
         Claim sent = claim;
         // A thread that runs its own calls gets here only if its call has not begun, and never will.
         if (state == State.CALLING && (!runsOwnCalls() || !sendsItself) && sent != null) {
@@ -398,6 +400,7 @@ final class Waiter {
 
     /** Ends the wait. The caller completes {@link #done()} after it has updated the queue. */
     void finish(@Nullable Throwable failure) {
+        assert context.holdsMutex();
         state = State.DONE;
         cancelAlarm();
         context.alarms().cancel(warning);

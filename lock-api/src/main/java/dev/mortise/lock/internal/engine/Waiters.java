@@ -350,6 +350,7 @@ final class Waiters {
     /** Returns the head of the queue if it is pausing and can take over from a release; otherwise null. */
     @Nullable
     Waiter next(String name) {
+        assert context.holdsMutex();
         Waiter head = head(name);
         return head != null
                         && head.state() == Waiter.State.PAUSING
@@ -361,6 +362,7 @@ final class Waiters {
 
     /** Ends the wait with a lease. */
     void grant(Waiter waiter, Hold hold) {
+        assert context.holdsMutex();
         waiter.grant(hold);
         holderSeen(waiter.name());
         finish(waiter, Optional.of(holds.add(hold, hold.acquiredAt() - waiter.start())), null);
@@ -368,6 +370,7 @@ final class Waiters {
 
     /** Starts an attempt that another caller's release will carry. {@link #onHandOff} must receive its result. */
     Claim beginHandOff(Waiter waiter) {
+        assert context.holdsMutex();
         return begin(waiter, Duration.ZERO, /* neverRenewed= */ false);
     }
 
@@ -375,6 +378,7 @@ final class Waiters {
      * Handles the result of an attempt that a release carried. The attempt is null if the backend made none, or failed.
      */
     void onHandOff(Waiter waiter, Claim claim, @Nullable Attempt attempt, @Nullable Throwable error) {
+        assert context.holdsMutex();
         boolean unknown = attempt == null && error != null && EngineContext.mayHaveTakenEffect(error);
         if (attempt != null || unknown) {
             context.events().attempted(claim, /* retried= */ null);
@@ -541,6 +545,7 @@ final class Waiters {
 
     /** Makes the head of the queue retry now, because this client's own hold of the name has ended. */
     void wake(String name) {
+        assert context.holdsMutex();
         Waiter head = head(name);
         if (head != null && head.state() == Waiter.State.PAUSING) {
             head.resetBackOff();
@@ -624,6 +629,7 @@ final class Waiters {
 
     /** Ends all waits permanently. Returns the waiters, whose threads may still be in a call to the store. */
     List<Waiter> close() {
+        assert context.holdsMutex();
         List<Waiter> all = new ArrayList<>(unqueued);
         queues.values().forEach(all::addAll);
         all.addAll(abandoned);
