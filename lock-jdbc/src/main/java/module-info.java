@@ -3,6 +3,7 @@ module dev.mortise.lock.jdbc {
     requires transitive dev.mortise.lock;
     requires transitive java.sql;
     requires com.zaxxer.hikari;
+    requires static com.google.errorprone.annotations;
     requires static org.jspecify;
 
     exports dev.mortise.lock.jdbc;

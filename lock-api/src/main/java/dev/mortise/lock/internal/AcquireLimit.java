@@ -1,5 +1,6 @@
 package dev.mortise.lock.internal;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.time.Duration;
 import java.util.concurrent.Semaphore;
 import java.util.function.BooleanSupplier;
@@ -23,8 +24,10 @@ public final class AcquireLimit {
     private final int least;
     private final BooleanSupplier closed;
 
-    // Guarded by this.
+    @GuardedBy("this")
     private int limit = AT_ONCE;
+
+    @GuardedBy("this")
     private int nearlySlow;
 
     /** A request is slow beyond a third of the call timeout. */

@@ -1,5 +1,6 @@
 package dev.mortise.lock.internal;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -61,9 +62,13 @@ public final class Combiner<Q, R> implements AutoCloseable {
 
     private final AtomicInteger inProgress = new AtomicInteger();
 
-    // Guarded by this.
+    @GuardedBy("this")
     private final Queue<Call> queue = new ArrayDeque<>();
+
+    @GuardedBy("this")
     private int unusedSenders;
+
+    @GuardedBy("this")
     private int mostCalls = Integer.MAX_VALUE;
 
     /** Keeps at most {@code senders} batches in flight. */

@@ -1,5 +1,6 @@
 package dev.mortise.lock.bench;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import dev.mortise.lock.bench.Session.LockHandle;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -20,13 +21,25 @@ final class Waiters {
 
     private final List<Thread> threads = new ArrayList<>();
 
-    // Guarded by this.
+    @GuardedBy("this")
     private final Histogram handOffs = new Histogram(TimeUnit.MINUTES.toNanos(10), 3);
+
+    @GuardedBy("this")
     private long acquisitions;
+
+    @GuardedBy("this")
     private long overlaps;
+
+    @GuardedBy("this")
     private long failedCalls;
+
+    @GuardedBy("this")
     private int holders;
+
+    @GuardedBy("this")
     private @Nullable Long released;
+
+    @GuardedBy("this")
     private boolean stopped;
 
     /** Adds a client. Call from one thread. */

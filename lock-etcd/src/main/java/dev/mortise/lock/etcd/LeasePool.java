@@ -1,5 +1,6 @@
 package dev.mortise.lock.etcd;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import dev.mortise.lock.etcd.internal.transport.Failures;
 import dev.mortise.lock.etcd.internal.transport.Requests;
 import dev.mortise.lock.internal.Deadline;
@@ -20,7 +21,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class LeasePool {
 
-    /** Guarded by this. */
+    @GuardedBy("this")
     private final Map<Long, List<SharedLease>> leases = new HashMap<>();
 
     /** The requests in progress: grants by length, and keep-alives by lease. */

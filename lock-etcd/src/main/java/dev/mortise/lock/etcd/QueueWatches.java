@@ -1,5 +1,6 @@
 package dev.mortise.lock.etcd;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import dev.mortise.lock.etcd.internal.transport.KeyWatch;
 import dev.mortise.lock.internal.Deadline;
 import java.util.ArrayDeque;
@@ -43,8 +44,9 @@ final class QueueWatches {
     private final Opener opener;
 
     /**
-     * The watches by their range's first key, least recently used first. Guarded by this, as are all queues and places.
+     * The watches by their range's first key, least recently used first. The monitor also guards all queues and places.
      */
+    @GuardedBy("this")
     private final Map<String, WatchedQueue> queues = new LinkedHashMap<>();
 
     QueueWatches(Opener opener) {

@@ -1,5 +1,6 @@
 package dev.mortise.lock.redlock;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.redlock.internal.protocol.Failures;
 import dev.mortise.lock.redlock.internal.protocol.Node.RequestFailure;
@@ -25,9 +26,13 @@ final class CheckedTransport implements Transport {
     /** The run id of the last server process that passed the check. */
     private volatile String approved = "";
 
-    // Guarded by this.
+    @GuardedBy("this")
     private @Nullable CompletableFuture<?> check;
+
+    @GuardedBy("this")
     private String checkedRun = "";
+
+    @GuardedBy("this")
     private long checkedAt;
 
     CheckedTransport(Transport transport, Requirements requirements) {

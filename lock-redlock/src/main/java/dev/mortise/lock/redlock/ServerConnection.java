@@ -1,5 +1,6 @@
 package dev.mortise.lock.redlock;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.Nanos;
@@ -72,14 +73,26 @@ final class ServerConnection implements Transport {
 
     private final Object lock = new Object();
 
-    // The fields below are guarded by the lock. The volatile ones are also read without it.
+    // These two are written under the lock, and also read without it.
     private volatile @Nullable Session session;
-    private boolean opening;
     private volatile boolean connected;
+
+    @GuardedBy("lock")
+    private boolean opening;
+
+    @GuardedBy("lock")
     private final Queue<Queued> queue = new ArrayDeque<>();
+
+    @GuardedBy("lock")
     private final Backoff backoff = new Backoff(FIRST_BACK_OFF_NANOS, LONGEST_BACK_OFF_NANOS);
+
+    @GuardedBy("lock")
     private long retryAt = System.nanoTime();
+
+    @GuardedBy("lock")
     private String failure = "not connected";
+
+    @GuardedBy("lock")
     private boolean closed;
 
     /**
@@ -190,9 +203,10 @@ final class ServerConnection implements Transport {
     }
 
     /**
-     * Queues the request, or refuses it after a close or during the backoff. Requires the lock, and that there is no
+     * Queues the request, or refuses it after a close or during the backoff. Requires that there is no
      * session. Returns an action to run after unlocking.
      */
+    @GuardedBy("lock")
     private Runnable queue(Queued call) {
         if (!opening && (closed || System.nanoTime() - retryAt < 0)) {
             RequestFailure error = new RequestFailure(closed ? CLOSED : failure, Effect.NONE);
@@ -204,8 +218,9 @@ final class ServerConnection implements Transport {
 
     /**
      * Returns the action that connects, to run after unlocking. It does nothing if a connection is being opened or the
-     * transport is closed. Requires the lock, and that there is no session.
+     * transport is closed. Requires that there is no session.
      */
+    @GuardedBy("lock")
     private Runnable open() {
         if (opening || closed) {
             return () -> {};

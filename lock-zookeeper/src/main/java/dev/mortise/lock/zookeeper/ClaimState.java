@@ -1,5 +1,6 @@
 package dev.mortise.lock.zookeeper;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.StoreFailure;
@@ -12,7 +13,7 @@ import org.apache.zookeeper.KeeperException.Code;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What this client knows about one of its claims. Guarded by its monitor, which callers also hold to order a request
+ * What this client knows about one of its claims. Callers also hold its monitor to order a request
  * with a change of state.
  */
 final class ClaimState {
@@ -21,34 +22,47 @@ final class ClaimState {
     private final String prefix;
 
     /** The node's session. It never changes while a node may exist. */
+    @GuardedBy("this")
     private @Nullable Session session;
 
     /** The node's path; null if none was created or the response was lost. */
+    @GuardedBy("this")
     private @Nullable String path;
 
+    @GuardedBy("this")
     private long token;
+
+    @GuardedBy("this")
     private boolean granted;
 
     /** Whether an acquire is in progress. */
+    @GuardedBy("this")
     private boolean busy = true;
 
     /** Whether the claim has a node and is waiting for the nodes ahead. */
+    @GuardedBy("this")
     private boolean waiting;
 
     /** Whether the claim is released or expired, and so must be deleted. */
+    @GuardedBy("this")
     private boolean over;
 
+    @GuardedBy("this")
     private boolean removing;
 
     /** Whether the node existed and this client deleted it. */
+    @GuardedBy("this")
     private boolean removed;
 
     /** Whether a delete got no response. */
+    @GuardedBy("this")
     private boolean unanswered;
 
     /** When the keeper deletes the node unless it is renewed. Valid if {@link #hasEnd}. */
+    @GuardedBy("this")
     private long end;
 
+    @GuardedBy("this")
     private boolean hasEnd;
 
     ClaimState(Claim claim, StoredLayout paths) {
@@ -208,12 +222,14 @@ final class ClaimState {
         removed |= deleted || (unanswered && code == Code.NONODE.intValue());
     }
 
+    @GuardedBy("this")
     private void requireNotOver() throws StoreFailure {
         if (over) {
             throw StoreFailure.alreadyReleased();
         }
     }
 
+    @GuardedBy("this")
     private void endsAt(long at) {
         end = at;
         hasEnd = true;

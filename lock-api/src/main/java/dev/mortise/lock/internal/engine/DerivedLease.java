@@ -1,5 +1,6 @@
 package dev.mortise.lock.internal.engine;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockEvent;
 import dev.mortise.lock.Loss;
@@ -23,12 +24,15 @@ public final class DerivedLease implements LeaseControl {
     private final BooleanSupplier release;
     private final AtomicBoolean released = new AtomicBoolean();
 
-    /** Guarded by this, like the fields below. A part can outlive this lease, and must then forget them. */
+    /** A part can outlive this lease, and must then forget them. */
+    @GuardedBy("this")
     private final List<Consumer<Loss>> subscribers = new ArrayList<>();
 
     /** Set by the release, after which the loss of a part no longer matters. */
+    @GuardedBy("this")
     private boolean ended;
 
+    @GuardedBy("this")
     private Optional<Loss> finalLoss = Optional.empty();
 
     private volatile Consumer<LockEvent.Kind> onEnd = kind -> {};

@@ -1,5 +1,6 @@
 package dev.mortise.lock.internal.recipe;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.LockBody;
@@ -16,10 +17,13 @@ public final class TermThread implements Term {
 
     private final CompletableFuture<Void> ended = new CompletableFuture<>();
 
-    /** True only while the body runs, so that no interrupt reaches what follows it. Guarded by this. */
+    /** True only while the body runs, so that no interrupt reaches what follows it. */
+    @GuardedBy("this")
     private boolean running;
 
+    @GuardedBy("this")
     private boolean interrupted;
+
     private volatile boolean inUserCode;
 
     /** If present, the term outlasts the body, and this ends it. */

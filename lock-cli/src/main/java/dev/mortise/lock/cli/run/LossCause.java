@@ -1,5 +1,6 @@
 package dev.mortise.lock.cli.run;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockEvent;
@@ -29,7 +30,7 @@ final class LossCause implements LockListener {
     /** The error of the last renewal, if that failed. */
     private volatile @Nullable String renewalError;
 
-    /** Guarded by this. */
+    @GuardedBy("this")
     private @Nullable Future<Boolean> broken;
 
     LossCause(Target target) {

@@ -1,5 +1,6 @@
 package dev.mortise.lock.cli.run;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockEvent;
@@ -94,8 +95,10 @@ public final class Run implements LockListener, SignalHandler, Runnable {
     // Used by the main thread only.
     private boolean lossReported;
 
-    // Guarded by this.
+    @GuardedBy("this")
     private @Nullable Command running;
+
+    @GuardedBy("this")
     private int signal;
 
     /** Prepares a run of the arguments at and after index {@code command}. */

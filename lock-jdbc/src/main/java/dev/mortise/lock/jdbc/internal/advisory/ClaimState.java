@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc.internal.advisory;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.spi.Guarantees;
 import java.time.Duration;
@@ -13,7 +14,8 @@ import org.jspecify.annotations.Nullable;
 final class ClaimState {
     private final ReentrantLock mutex = new ReentrantLock(true);
 
-    /** The session of the call in progress. Guarded by this object's monitor. */
+    /** The session of the call in progress. */
+    @GuardedBy("this")
     private @Nullable AdvisorySession busy;
 
     /** The session that holds the advisory lock, if any does. */

@@ -1,5 +1,6 @@
 package dev.mortise.lock.redis.internal.connection;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
@@ -76,8 +77,10 @@ public final class Connections implements AutoCloseable {
     private final Borrower borrowing;
     private final Map<LaneOf, Turnstile> lanes = new ConcurrentHashMap<>();
 
-    // Guarded by this.
+    @GuardedBy("this")
     private CompletableFuture<?> refresh = CompletableFuture.completedFuture(true);
+
+    @GuardedBy("this")
     private long nextRefresh = System.nanoTime();
 
     /**

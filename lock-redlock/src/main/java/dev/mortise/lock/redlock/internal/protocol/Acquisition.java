@@ -2,6 +2,7 @@ package dev.mortise.lock.redlock.internal.protocol;
 
 import static dev.mortise.lock.redlock.internal.protocol.Quorum.MILLI;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Node.Answer;
@@ -65,37 +66,60 @@ public final class Acquisition {
 
     private final long budget;
 
-    // Guarded by this object.
+    @GuardedBy("this")
     private int round;
+
+    @GuardedBy("this")
     private long token;
+
+    @GuardedBy("this")
     private @Nullable Proposal proposal;
+
+    @GuardedBy("this")
     private long roundBegan;
+
+    @GuardedBy("this")
     private @Nullable Kept granted;
 
+    @GuardedBy("this")
     private final SplitVote split;
 
     /** The owner's keys up to this token may be deleted at any time, so every proposal is larger. */
+    @GuardedBy("this")
     private long withdrawn;
 
     /** The last round that was withdrawn, and the last round in which a withdrawal was scheduled. */
+    @GuardedBy("this")
     private int withdrawnRound;
 
+    @GuardedBy("this")
     private int contestedRound;
 
     /** The number of threads that are sending. A decision waits for them, so that no release precedes its proposal. */
+    @GuardedBy("this")
     private int sending;
 
+    @GuardedBy("this")
     private @Nullable Runnable afterwards;
 
+    @GuardedBy("this")
     private final @Nullable Vote[] votes;
+
+    @GuardedBy("this")
     private final @Nullable String[] failures;
 
     /** The latest proposal to each server. */
+    @GuardedBy("this")
     private final @Nullable CompletableFuture<?>[] requests;
 
+    // These two are also guarded by this, which the lint cannot follow into a stream.
     private final boolean[] accepted;
     private final int[] outstanding;
+
+    @GuardedBy("this")
     private boolean done;
+
+    @GuardedBy("this")
     private Runnable disarm = () -> {};
 
     Acquisition(Parts parts, String name, String owner, long leaseMillis, long budget) {
@@ -266,7 +290,8 @@ public final class Acquisition {
         what.run();
     }
 
-    /** Counts the votes, and returns the next action, or null if more votes are needed. Requires the monitor. */
+    /** Counts the votes, and returns the next action, or null if more votes are needed. */
+    @GuardedBy("this")
     private @Nullable Runnable decide() {
         Tally tally = new Tally(votes, withdrawn, leftovers::isReleased);
         int majority = quorum.majority();
@@ -349,7 +374,8 @@ public final class Acquisition {
         run(what);
     }
 
-    /** Ends the round, frees the servers for the rivals, and retries after a pause. Requires the monitor. */
+    /** Ends the round, frees the servers for the rivals, and retries after a pause. */
+    @GuardedBy("this")
     private Runnable withdraw() {
         disarm.run();
         withdrawnRound = round;
@@ -371,6 +397,7 @@ public final class Acquisition {
         };
     }
 
+    @GuardedBy("this")
     private Runnable grant(long agreed) {
         if (quorum.now() - sent >= cap) {
             return fail(

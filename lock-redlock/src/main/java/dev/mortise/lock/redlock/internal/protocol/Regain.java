@@ -2,6 +2,7 @@ package dev.mortise.lock.redlock.internal.protocol;
 
 import static dev.mortise.lock.redlock.internal.protocol.Quorum.MILLI;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Node.Kept;
@@ -33,10 +34,13 @@ public final class Regain {
      */
     private static final int TRIES = 20;
 
-    /** The claims to regain, by owner. Guarded by this. */
+    /** The claims to regain, by owner. */
+    @GuardedBy("this")
     private final Map<String, Job> jobs = new LinkedHashMap<>();
 
+    @GuardedBy("this")
     private boolean running;
+
     private final Quorum quorum;
     private final TokenSource tokens;
     private final PendingReleases pending;

@@ -1,5 +1,6 @@
 package dev.mortise.lock.zookeeper.internal.connection;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
@@ -36,7 +37,8 @@ public final class Sessions {
 
     private final ReentrantLock lock = new ReentrantLock();
 
-    /** Oldest first. Guarded by {@link #lock}. */
+    /** Oldest first. */
+    @GuardedBy("lock")
     private final List<Session> sessions = new ArrayList<>();
 
     private final AtomicBoolean warnedOfLease = new AtomicBoolean();
@@ -132,6 +134,7 @@ public final class Sessions {
         }
     }
 
+    @GuardedBy("lock")
     private @Nullable Session ready(long leaseNanos, int pathBytes) {
         for (Session session : sessions) {
             if (isOpen(session)
@@ -148,6 +151,7 @@ public final class Sessions {
     }
 
     /** The lease itself, or the shortest lease times a power of two if many lengths are in use. */
+    @GuardedBy("lock")
     private long length(long leaseNanos) {
         Set<Long> inUse = sessions.stream()
                 .filter(session -> !session.isUnused() || !isStale(session))
@@ -158,6 +162,7 @@ public final class Sessions {
                 : shortestSession * Long.highestOneBit(leaseNanos / shortestSession);
     }
 
+    @GuardedBy("lock")
     private List<Session> pending(long leaseNanos) {
         return sessions.stream()
                 .filter(session -> session.leaseNanos() == leaseNanos && !isOpen(session) && !isStale(session))
@@ -165,6 +170,7 @@ public final class Sessions {
     }
 
     /** Starts another session, on the next server, if the last one is slow to open. */
+    @GuardedBy("lock")
     private Session connecting(long leaseNanos, List<Session> pending) throws StoreFailure {
         if (!pending.isEmpty()) {
             Session last = pending.get(pending.size() - 1);

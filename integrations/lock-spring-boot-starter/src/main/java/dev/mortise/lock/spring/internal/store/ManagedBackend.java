@@ -1,5 +1,6 @@
 package dev.mortise.lock.spring.internal.store;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.spi.Attempt;
@@ -35,7 +36,8 @@ final class ManagedBackend implements LockBackend {
     private final Deque<AutoCloseable> owned = new ConcurrentLinkedDeque<>();
     private volatile @Nullable LockBackend connected;
     private volatile boolean closed;
-    /** Guarded by this. */
+
+    @GuardedBy("this")
     private @Nullable CompletableFuture<Void> attempt;
 
     ManagedBackend(StoreSource source, BackendContext context) {
