@@ -3,11 +3,28 @@ package dev.mortise.lock.internal.engine;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.TestAccess;
 import java.util.Collection;
+import java.util.List;
 import java.util.Map;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 
 /** Reads an engine's private collections under its mutex, to find leaks and to await a waiter. */
 public final class EngineContents {
+    /**
+     * These are listed last, and only if they have entries. {@code waiters.abandoned} is left out, because it must keep a
+     * call that never returns, for a close to abort.
+     */
+    private static final List<String> BOOKKEEPING = List.of(
+            "waiters.doubts.lastWitness",
+            "waiters.doubts.inDoubt",
+            "waiters.outages.outages",
+            "waiters.outages.checks",
+            "waiters.throttle.firsts",
+            "waiters.throttle.retries",
+            "undos.unacknowledged",
+            "undos.postponed",
+            "undos.backlog");
+
     private EngineContents() {}
 
     public static String of(LockClient client) {
@@ -19,7 +36,15 @@ public final class EngineContents {
                 engine,
                 () -> "holds " + size(engine, "holds.holds") + ", lines " + size(engine, "waiters.queues") + ", others "
                         + size(engine, "waiters.unqueued") + ", undos " + size(engine, "undos.undos") + ", heirs "
-                        + size(engine, "adoption.heirs") + ", alarms " + size(engine, "context.alarms.alarms"));
+                        + size(engine, "adoption.heirs") + ", alarms " + size(engine, "context.alarms.alarms")
+                        + bookkeeping(engine));
+    }
+
+    private static String bookkeeping(Engine engine) {
+        return BOOKKEEPING.stream()
+                .filter(path -> size(engine, path) > 0)
+                .map(path -> ", " + path + " " + size(engine, path))
+                .collect(Collectors.joining());
     }
 
     public static int waiting(LockClient client, String name) {
