@@ -21,6 +21,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
@@ -65,6 +66,10 @@ final class SimulatedClient {
     final List<LockEvent> events = new ArrayList<>();
     int calls;
     int renewCalls;
+
+    /** Interrupts a blocking call as soon as it is true, even if the call's result is ready. */
+    BooleanSupplier interrupted = () -> false;
+
     private final LockBackend store;
     private final ClientTime time = new ClientTime();
     private final Set<String> acquired = new HashSet<>();
@@ -158,8 +163,12 @@ final class SimulatedClient {
         }
 
         @Override
-        public void await(CompletableFuture<?> done) {
-            TestAccess.API.advanceUntil(world, done::isDone);
+        public void await(CompletableFuture<?> done) throws InterruptedException {
+            TestAccess.API.advanceUntil(world, () -> done.isDone() || interrupted.getAsBoolean());
+            if (interrupted.getAsBoolean()) {
+                interrupted = () -> false;
+                throw new InterruptedException();
+            }
         }
     }
 
