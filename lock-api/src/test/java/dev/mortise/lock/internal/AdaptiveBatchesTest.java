@@ -12,6 +12,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -67,9 +68,14 @@ class AdaptiveBatchesTest {
     }
 
     private List<Integer> sizesAfterATimeout() throws Exception {
+        return sizesAfterATimeout(30);
+    }
+
+    /** All the calls are queued before the timeout, so the sender is never idle. */
+    private List<Integer> sizesAfterATimeout(int calls) throws Exception {
         sendDoomedBatch();
-        List<FutureTask<String>> later = queue(30, "later");
-        responses.release(10);
+        List<FutureTask<String>> later = queue(calls, "later");
+        responses.release(1 + calls);
         for (FutureTask<String> call : later) {
             assertThat(call.get()).isEqualTo("later");
         }
@@ -92,6 +98,24 @@ class AdaptiveBatchesTest {
     void aTimeoutHalvesTheBatchesOfReleases() throws Exception {
         combiner = Combiner.ofReleases("test-batch", 1, CALL_TIMEOUT, this::send);
         assertThat(sizesAfterATimeout()).containsExactly(20, 10);
+    }
+
+    @Test
+    void batchesOfAcquiresGrowAgainUnderContinuousLoad() throws Exception {
+        assertRepeatedGrowth(sizesAfterATimeout(150));
+    }
+
+    @Test
+    void batchesOfReleasesGrowAgainUnderContinuousLoad() throws Exception {
+        combiner = Combiner.ofReleases("test-batch", 1, CALL_TIMEOUT, this::send);
+        assertRepeatedGrowth(sizesAfterATimeout(150));
+    }
+
+    /** Expects no exact sizes, because a pause of this process makes a batch slow. */
+    private static void assertRepeatedGrowth(List<Integer> batches) {
+        assertThat(IntStream.range(1, batches.size()).filter(i -> batches.get(i) > batches.get(i - 1)))
+                .as("batches that are larger than the one before, in %s", batches)
+                .hasSizeGreaterThan(1);
     }
 
     @Test
