@@ -14,6 +14,7 @@ import java.nio.file.Path;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 import java.util.spi.ToolProvider;
 import java.util.stream.IntStream;
@@ -61,23 +62,38 @@ class EngineLayersTest {
 
     @BeforeAll
     static void readClasses() throws IOException {
-        try (Stream<Path> files = Files.walk(CLASSES.resolve("dev"))) {
-            files.filter(file -> file.getFileName().toString().matches("[A-Z].*\\.class"))
-                    .forEach(EngineLayersTest::readUses);
+        List<Path> files;
+        try (Stream<Path> all = Files.walk(CLASSES.resolve("dev"))) {
+            files = all.filter(file -> file.getFileName().toString().matches("[A-Z].*\\.class"))
+                    .toList();
+        }
+        List<String> listings = disassemble(files);
+        assertThat(listings.size()).isEqualTo(files.size());
+        for (int i = 0; i < files.size(); i++) {
+            readUses(files.get(i), listings.get(i));
         }
     }
 
-    private static void readUses(Path file) {
+    /** Returns a listing for each file, in their order. One run of javap serves all, because its start is slow. */
+    private static List<String> disassemble(List<Path> files) {
         StringWriter output = new StringWriter();
         PrintWriter out = new PrintWriter(output);
-        assertThat(ToolProvider.findFirst("javap").orElseThrow().run(out, out, "-v", "-p", file.toString()))
+        String[] arguments = Stream.concat(Stream.of("-v", "-p"), files.stream().map(Path::toString))
+                .toArray(String[]::new);
+        assertThat(ToolProvider.findFirst("javap").orElseThrow().run(out, out, arguments))
                 .isZero();
+        return List.of(output.toString().split("\nClassfile ", -1));
+    }
+
+    private static void readUses(Path file, String listing) {
         Class<?> user = unit(CLASSES.relativize(file).toString().replace(".class", ""));
-        output.toString()
-                .lines()
+        listing.lines()
+                .filter(line -> line.contains("mortise")) // Spares most lines the patterns.
                 .filter(NESTING.asPredicate().negate())
                 .flatMap(line -> TYPE.matcher(line).results())
-                .map(name -> unit(name.group()))
+                .map(MatchResult::group)
+                .distinct()
+                .map(EngineLayersTest::unit)
                 .filter(used -> used != user)
                 .forEach(used -> USES.add(new Use(user, used)));
     }
