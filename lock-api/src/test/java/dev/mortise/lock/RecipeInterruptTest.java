@@ -12,6 +12,7 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 
 /** Interrupts the waits of the recipes, with real threads. */
 class RecipeInterruptTest {
@@ -64,5 +65,25 @@ class RecipeInterruptTest {
             leases.ensureHeld();
         });
         assertThat(result).isEqualTo(Reservation.Result.DONE);
+    }
+
+    @Test
+    @Timeout(value = 60, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+    void anInterruptEndsAnEndlessWaitInVirtualTime() throws Exception {
+        VirtualTime time = new VirtualTime();
+        InMemoryBackend memory = new InMemoryBackend(time);
+        try (LockClient holder = LockClient.builder(memory).time(time).build();
+                LockClient waiter = LockClient.builder(memory).time(time).build();
+                Lease lock = holder.lock("a").acquire();
+                Lease permit = holder.permits("p", 1).acquire()) {
+            time.schedule(LONG, Thread.currentThread()::interrupt);
+            assertThatThrownBy(() -> waiter.lock("a").run(lease -> {})).isInstanceOf(InterruptedException.class);
+            time.schedule(LONG, Thread.currentThread()::interrupt);
+            assertThatThrownBy(waiter.permits("p", 1)::acquire).isInstanceOf(InterruptedException.class);
+
+            assertThat(Thread.interrupted()).isFalse();
+            assertThat(lock.release()).isTrue();
+            assertThat(waiter.lock("a").tryRun(lease -> {})).isTrue();
+        }
     }
 }

@@ -235,7 +235,11 @@ public abstract class Workers {
             if (Thread.interrupted()) {
                 throw new InterruptedException();
             }
-            api.advanceUntil(time, done::isDone);
+            // A holder's renewals never run out, so only an interrupt can end a wait for it.
+            api.advanceUntil(time, () -> done.isDone() || Thread.currentThread().isInterrupted());
+            if (!done.isDone() && Thread.interrupted()) {
+                throw new InterruptedException();
+            }
         }
 
         @Override
