@@ -4,11 +4,12 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.time.Duration;
 import java.util.concurrent.Semaphore;
 import java.util.function.BooleanSupplier;
+import java.util.function.LongSupplier;
 
 /**
  * Limits the acquires that one client has in flight. Further acquires wait here, in order. At the servers they would
  * delay every response, until requests time out and their retries add to the load. The limit falls by one after a slow
- * request, and rises after quick responses. Thread-safe.
+ * request, and rises after quick responses. An {@link IdleReset} restores it. Thread-safe.
  */
 public final class AcquireLimit {
     /** The limit at first, and its maximum. */
@@ -23,6 +24,8 @@ public final class AcquireLimit {
     private final long slowNanos;
     private final int least;
     private final BooleanSupplier closed;
+    private final LongSupplier ticker;
+    private final IdleReset idle;
 
     @GuardedBy("this")
     private int limit = AT_ONCE;
@@ -37,10 +40,16 @@ public final class AcquireLimit {
 
     /** A request is slow beyond {@code slowNanos}, and quick below three quarters of that. */
     public AcquireLimit(Duration callTimeout, long slowNanos, int least, BooleanSupplier closed) {
+        this(callTimeout, slowNanos, least, closed, System::nanoTime);
+    }
+
+    AcquireLimit(Duration callTimeout, long slowNanos, int least, BooleanSupplier closed, LongSupplier ticker) {
         callTimeoutNanos = Nanos.of(callTimeout);
         this.slowNanos = slowNanos;
         this.least = least;
         this.closed = closed;
+        this.ticker = ticker;
+        idle = new IdleReset(callTimeoutNanos, ticker, this::reset);
     }
 
     /**
@@ -48,9 +57,19 @@ public final class AcquireLimit {
      * reserve} if that is more. After success, pass the result to {@link #leave}.
      */
     public long enter(Deadline call) throws StoreFailure, InterruptedException {
+        idle.beginCall();
+        try {
+            return awaitPermit(call);
+        } catch (StoreFailure | InterruptedException e) {
+            idle.endCall();
+            throw e;
+        }
+    }
+
+    private long awaitPermit(Deadline call) throws StoreFailure, InterruptedException {
         if (turnstile.enter(call.plus(-callTimeoutNanos / 4), closed)) {
             if (call.left() >= recent.reserve(callTimeoutNanos)) {
-                return System.nanoTime();
+                return ticker.getAsLong();
             }
             turnstile.leave();
         }
@@ -62,9 +81,10 @@ public final class AcquireLimit {
 
     /** Ends a request. A failure is no sign of spare capacity, however early it came. */
     public synchronized void leave(long entered, boolean answered) {
-        long took = System.nanoTime() - entered;
+        idle.endCall();
+        long took = ticker.getAsLong() - entered;
         if (answered || took > recent.nanos()) {
-            recent.add(took);
+            recent.addRound(entered, entered + took);
         }
         if (took > slowNanos && limit > least) {
             limit--;
@@ -79,5 +99,12 @@ public final class AcquireLimit {
             }
         }
         turnstile.leave();
+    }
+
+    private synchronized void reset() {
+        recent.reset();
+        for (; limit < AT_ONCE; limit++) {
+            turnstile.leave();
+        }
     }
 }

@@ -11,7 +11,6 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -60,7 +59,7 @@ public final class Combiner<Q, R> implements AutoCloseable {
     private final Adapts adapts;
     private final ResponseTime recent = new ResponseTime();
 
-    private final AtomicInteger inProgress = new AtomicInteger();
+    private final IdleReset idle;
 
     @GuardedBy("this")
     private final Queue<Call> queue = new ArrayDeque<>();
@@ -95,6 +94,7 @@ public final class Combiner<Q, R> implements AutoCloseable {
         threads = Threads.cachedPool(threadName);
         leastNanos = callTimeoutNanos / 4;
         unusedSenders = senders;
+        idle = new IdleReset(callTimeoutNanos, System::nanoTime, this::reset);
     }
 
     /**
@@ -104,14 +104,14 @@ public final class Combiner<Q, R> implements AutoCloseable {
      * @throws InterruptedException only if the request is in no batch. A later interrupt is left set
      */
     public R call(Q request, int bytes, Deadline deadline, Alone<R> alone) throws StoreFailure, InterruptedException {
-        boolean first = inProgress.getAndIncrement() == 0;
+        boolean first = idle.beginCall();
         try {
             Optional<R> result = first || deadline.left() <= leastNanos
                     ? Optional.empty()
                     : await(new Call(request, bytes, deadline));
             return result.isPresent() ? result.get() : alone.run();
         } finally {
-            inProgress.decrementAndGet();
+            idle.endCall();
         }
     }
 
@@ -198,7 +198,7 @@ public final class Combiner<Q, R> implements AutoCloseable {
                 batch.forEach(call -> call.failure = failure);
             }
             if (adapts != Adapts.NOTHING) {
-                adapt(batch.size(), System.nanoTime() - sent, answered);
+                adapt(batch.size(), sent, answered);
             }
             batch.forEach(call -> call.done.countDown());
         }
@@ -208,16 +208,24 @@ public final class Combiner<Q, R> implements AutoCloseable {
      * Halves the batches after one that timed out, or took longer than any reserve. Merely slow batches keep their size,
      * because on a distant store a smaller batch would take just as long.
      */
-    private synchronized void adapt(int calls, long took, boolean answered) {
+    private synchronized void adapt(int calls, long sent, boolean answered) {
+        long took = System.nanoTime() - sent;
         boolean timedOut = !answered && took > leastNanos / 2;
-        if (answered || timedOut) {
-            recent.add(timedOut ? 2 * took : took); // The response would have come later than the timeout.
+        if (answered) {
+            recent.addRound(sent, sent + took);
+        } else if (timedOut) {
+            recent.add(2 * took); // The response would have come later than the timeout.
         }
         if ((timedOut || took > callTimeoutNanos / 2) && calls > LEAST_CALLS) {
             mostCalls = Math.min(mostCalls, Math.max(LEAST_CALLS, calls / 2));
         } else if (answered && took < leastNanos && mostCalls < Integer.MAX_VALUE) {
             mostCalls++;
         }
+    }
+
+    private synchronized void reset() {
+        recent.reset();
+        mostCalls = Integer.MAX_VALUE;
     }
 
     /** Ends the idle threads. Queued and later calls still reach the {@link Sender}, which must refuse them. */

@@ -1,10 +1,27 @@
 package dev.mortise.lock.internal;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+
 /** A moving average of the time that recent requests took. Thread-safe: a race between writers only loses a sample. */
 public final class ResponseTime {
     private volatile long average;
 
+    @GuardedBy("this")
+    private long roundEnd;
+
     public ResponseTime() {}
+
+    /** Takes one sample of the requests that were in flight together, so that one pause does not look like a slow store. */
+    public synchronized void addRound(long sent, long ended) {
+        if (average == 0 || Nanos.reached(sent, roundEnd)) {
+            roundEnd = ended;
+            add(ended - sent);
+        }
+    }
+
+    public void reset() {
+        average = 0;
+    }
 
     public void add(long nanos) {
         long before = average;

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.TestAccess;
+import dev.mortise.lock.VirtualTime;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.BeforeEach;
@@ -11,6 +12,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Every test begins at the limit. */
 @Timeout(60)
@@ -18,7 +20,9 @@ class AcquireLimitTest {
     private static final Duration TIMEOUT = Duration.ofHours(4);
 
     private final AtomicBoolean closed = new AtomicBoolean();
-    private final AcquireLimit limit = new AcquireLimit(TIMEOUT, closed::get);
+    private final VirtualTime time = new VirtualTime();
+    private AcquireLimit limit =
+            new AcquireLimit(TIMEOUT, TIMEOUT.toNanos() / 3, AcquireLimit.LEAST, closed::get, time::nanoTime);
 
     @BeforeEach
     void fill() throws Exception {
@@ -38,7 +42,7 @@ class AcquireLimitTest {
 
     @Test
     void interruptTakesNoPermit() throws Exception {
-        limit.leave(System.nanoTime(), true);
+        limit.leave(time.nanoTime(), true);
         Thread.currentThread().interrupt();
         assertThatThrownBy(() -> limit.enter(Deadline.after(TIMEOUT))).isInstanceOf(InterruptedException.class);
         limit.enter(Deadline.after(TIMEOUT));
@@ -51,8 +55,9 @@ class AcquireLimitTest {
     }
 
     private void end(int requests, Duration took, boolean answered) {
+        time.advance(took);
         for (int i = 0; i < requests; i++) {
-            limit.leave(System.nanoTime() - took.toNanos(), answered);
+            limit.leave(time.nanoTime() - took.toNanos(), answered);
         }
     }
 
@@ -73,7 +78,10 @@ class AcquireLimitTest {
     @ParameterizedTest
     @CsvSource({"79, 128", "81, 16"})
     void requestsBeyondAThirdOfTheTimeoutLowerTheLimit(long minutes, int expected) throws Exception {
-        end(AcquireLimit.AT_ONCE, Duration.ofMinutes(minutes), true);
+        limit = new AcquireLimit(TIMEOUT, closed::get);
+        for (int i = takeAll(); i > 0; i--) {
+            limit.leave(System.nanoTime() - Duration.ofMinutes(minutes).toNanos(), true);
+        }
         assertThat(takeAll()).isEqualTo(expected);
     }
 
@@ -99,6 +107,8 @@ class AcquireLimitTest {
     void aCallNeedsMoreTimeLeftOnlyWhileRequestsAreSlow() throws Exception {
         Duration left = Duration.ofMinutes(90);
         end(AcquireLimit.AT_ONCE, Duration.ofHours(2), true);
+        end(takeAll(), Duration.ofHours(2), true);
+        end(takeAll(), Duration.ofHours(2), true);
         assertThatThrownBy(() -> limit.enter(Deadline.after(left)))
                 .isInstanceOfSatisfying(
                         StoreFailure.class,
@@ -107,5 +117,32 @@ class AcquireLimitTest {
 
         end(AcquireLimit.LEAST, Duration.ZERO, true);
         limit.enter(Deadline.after(left));
+    }
+
+    @ParameterizedTest
+    @ValueSource(longs = {45, 81, 96, 119})
+    void onePauseShedsNoCall(long minutes) {
+        end(AcquireLimit.AT_ONCE, Duration.ofMinutes(minutes), true);
+        assertThat(admitsALateCall()).isTrue();
+    }
+
+    /** The call has just over a quarter of the timeout left. */
+    private boolean admitsALateCall() {
+        try {
+            limit.leave(limit.enter(Deadline.after(Duration.ofMinutes(61))), false);
+            return true;
+        } catch (StoreFailure | InterruptedException e) {
+            return false;
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"479, 0, 16", "480, 0, 128", "480, 1, 15"})
+    void onlyTwoIdleCallTimeoutsRestoreTheLimit(long idleMinutes, int inProgress, int expected) throws Exception {
+        end(AcquireLimit.AT_ONCE - inProgress, TIMEOUT, false);
+        assertThat(admitsALateCall()).isFalse();
+        time.advance(Duration.ofMinutes(idleMinutes));
+        assertThat(admitsALateCall()).isEqualTo(expected == AcquireLimit.AT_ONCE);
+        assertThat(takeAll()).isEqualTo(expected);
     }
 }
