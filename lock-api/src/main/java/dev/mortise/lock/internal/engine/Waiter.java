@@ -81,6 +81,7 @@ final class Waiter {
     private Throttle.@Nullable Request admitted;
 
     private boolean isRetrying;
+    private boolean awaitsHead;
 
     private @Nullable Hold granted;
     private long pause;
@@ -175,6 +176,25 @@ final class Waiter {
 
     boolean isOver(long now) {
         return Nanos.reached(now, end);
+    }
+
+    /** Whether a request was sent within the patience, and is not overdue. Its refusal takes time to arrive. */
+    boolean mayWaitInStore(long now) {
+        return state == State.CALLING && !isOver(sentAt) && !isOver(now - context.callTimeout() / 4);
+    }
+
+    /** Whether the request has outlasted the call timeout, as only a wait for a holder may. */
+    boolean waitsForHolder(long now) {
+        return mayWaitInStore(now) && now - sentAt > context.callTimeout();
+    }
+
+    /** Whether the patience has ended in the queue, and only the head's result is still missing. */
+    boolean awaitsHead() {
+        return awaitsHead;
+    }
+
+    void awaitHead() {
+        awaitsHead = true;
     }
 
     boolean isUnlimited() {

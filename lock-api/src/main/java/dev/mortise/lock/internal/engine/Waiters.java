@@ -2,6 +2,7 @@ package dev.mortise.lock.internal.engine;
 
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.IdleReset;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.internal.ResponseTime;
@@ -50,12 +51,15 @@ final class Waiters {
     /** Of the requests that could not wait for a lock. */
     private final ResponseTime recent = new ResponseTime();
 
+    private final IdleReset idle;
+
     Waiters(EngineContext context, Undos undos, HoldTable holds) {
         this.context = context;
         this.undos = undos;
         this.holds = holds;
         outages = new Outages(context, undos);
         throttle = new Throttle(context);
+        idle = new IdleReset(context.callTimeout(), context::now, recent::reset);
         respondedAt = context.now();
     }
 
@@ -151,7 +155,7 @@ final class Waiters {
         queue.remove(waiter);
         unqueued.add(waiter);
         Waiter head = queue.iterator().next();
-        boolean sawHolder = head.isRetrying() || doubts.sawHolder(waiter);
+        boolean sawHolder = head.isRetrying() || doubts.sawHolder(waiter) || head.waitsForHolder(context.now());
         if (holds.ownHold(waiter.name()) != null) {
             finish(waiter, Optional.empty(), null);
         } else if (failure == null && throttle.hasBacklog() && isKnownHeld(head)) {
@@ -180,9 +184,10 @@ final class Waiters {
     /** Waits for the head's result, for at most the call timeout. */
     private void doubt(Waiter waiter) {
         doubts.add(waiter);
+        waiter.awaitHead();
         waiter.setAlarm(waiter.end() + context.callTimeout(), () -> {
             Waiter head = head(waiter.name());
-            boolean waitsInStore = head != null && head.state() == Waiter.State.CALLING && !head.isOver(context.now());
+            boolean waitsInStore = head != null && head.mayWaitInStore(context.now());
             finish(waiter, Optional.empty(), waitsInStore ? null : neverSent(waiter));
         });
     }
@@ -302,9 +307,14 @@ final class Waiters {
         Throwable ownFailure =
                 waiter.isQueued() && !waiter.isUnlimited() && undos.mayBlock(claim.name()) ? retried : null;
         long sent = context.now();
+        boolean sampled = patience.isZero() && waiter.isAsync();
+        if (sampled) {
+            idle.beginCall();
+        }
         waiter.send(claim, patience, (attempt, error) -> {
-            if (patience.isZero() && waiter.isAsync()) {
-                recent.add(context.now() - sent);
+            if (sampled) {
+                recent.addRound(sent, context.now());
+                idle.endCall();
             }
             if (ownFailure != null && attempt != null && attempt.grant().isEmpty()) {
                 onDoubtfulRefusal(waiter, ownFailure);
@@ -562,14 +572,14 @@ final class Waiters {
         if (waiter.state() == Waiter.State.DONE) {
             return;
         }
-        boolean learnedNothing = failure != null || waiter.isDeferred();
+        boolean wasSent = !waiter.isDeferred();
         waiter.finish(failure);
         doubts.remove(waiter);
         if (!unqueued.remove(waiter) && waiter.isQueued()) {
             leaveQueue(waiter);
             if (!queues.containsKey(waiter.name())) {
                 for (Waiter behind : doubts.settle(waiter.name())) {
-                    finish(behind, Optional.empty(), learnedNothing ? neverSent(behind) : null);
+                    lastHeadLeft(behind, wasSent, failure);
                 }
             }
         }
@@ -577,6 +587,21 @@ final class Waiters {
             waiter.done().completeExceptionally(failure);
         } else {
             waiter.done().complete(lease);
+        }
+    }
+
+    /**
+     * Ends a wait in doubt, because no request is left whose result it could share. A cancelled head says nothing about
+     * the store, so a check in progress decides whether that is silent.
+     */
+    private void lastHeadLeft(Waiter behind, boolean wasSent, @Nullable Throwable failure) {
+        boolean failed = failure != null && !(failure instanceof InterruptedException);
+        Runnable end = () -> finish(behind, Optional.empty(), wasSent && !failed ? null : neverSent(behind));
+        if (failed || behind.awaitsHead()) {
+            end.run();
+        } else {
+            // This joins the waiter's own check, whose callback runs first and reports a holder or a failure.
+            outages.check(behind.name(), (held, found) -> end.run());
         }
     }
 
