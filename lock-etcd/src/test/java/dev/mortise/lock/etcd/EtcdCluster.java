@@ -291,7 +291,7 @@ public final class EtcdCluster implements AutoCloseable {
     }
 
     /** Copies bytes, and closes both sockets when either ends. */
-    private static void copy(Socket from, Socket to) {
+    static void copy(Socket from, Socket to) {
         try (from;
                 to) {
             InputStream in = from.getInputStream();

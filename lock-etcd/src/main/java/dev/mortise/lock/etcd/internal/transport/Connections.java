@@ -1,5 +1,6 @@
 package dev.mortise.lock.etcd.internal.transport;
 
+import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.TlsOptions;
 import io.etcd.jetcd.api.MaintenanceGrpc;
 import io.grpc.Attributes;
@@ -17,6 +18,7 @@ import io.grpc.netty.GrpcSslContexts;
 import io.grpc.netty.NettyChannelBuilder;
 import io.grpc.stub.ClientCalls;
 import io.grpc.stub.StreamObserver;
+import io.netty.channel.ChannelOption;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.socket.nio.NioSocketChannel;
 import io.netty.handler.ssl.SslContext;
@@ -28,6 +30,7 @@ import java.net.URISyntaxException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
@@ -44,6 +47,13 @@ public final class Connections {
     private static final Metadata.Key<String> HAS_LEADER =
             Metadata.Key.of("hasleader", Metadata.ASCII_STRING_MARSHALLER);
 
+    /** Makes each new connection to a name with several addresses begin at a random one. */
+    private static final Map<String, ?> ANY_ADDRESS =
+            Map.of("loadBalancingConfig", List.of(Map.of("pick_first", Map.of("shuffleAddressList", true))));
+
+    /** Without a quorum every request fails, and each failure would otherwise open a connection. */
+    private static final Duration RECONNECT_INTERVAL = Duration.ofSeconds(1);
+
     private final String shown;
     private final List<Server> servers = new ArrayList<>();
 
@@ -56,6 +66,7 @@ public final class Connections {
     /** The index of the current server, modulo the number of servers. */
     private final AtomicInteger at = new AtomicInteger();
 
+    private volatile Deadline nextReconnect = Deadline.after(0);
     private volatile boolean closed;
 
     record Server(String shown, ManagedChannel channel) {}
@@ -91,16 +102,22 @@ public final class Connections {
                 : tls.identity().isPresent() ? Failures.Kind.IDENTITY : Failures.Kind.SECURE;
 
         SslContext ssl = tls == null ? null : sslContext(tls);
+        // Netty would wait for 30 s, while the kernel repeats its SYN ever more rarely.
+        int connectMillis = (int) Math.min(30_000, Math.max(2_000, callTimeout.toMillis() / 3 * 2));
         for (Address address : addresses) {
             NettyChannelBuilder builder = NettyChannelBuilder.forAddress(address.host(), address.port())
                     .eventLoopGroup(loop)
                     .channelType(NioSocketChannel.class)
+                    .withOption(ChannelOption.CONNECT_TIMEOUT_MILLIS, connectMillis)
                     .directExecutor()
                     .disableRetry()
                     .disableServiceConfigLookUp()
                     // Detects dead connections. etcd refuses pings more frequent than every five seconds.
                     .keepAliveTime(10, TimeUnit.SECONDS)
                     .keepAliveTimeout(Math.max(1, callTimeout.toMillis()), TimeUnit.MILLISECONDS);
+            if (addresses.size() == 1) {
+                builder.defaultServiceConfig(ANY_ADDRESS);
+            }
             if (ssl == null) {
                 builder.usePlaintext();
             } else {
@@ -149,7 +166,9 @@ public final class Connections {
      *     Calls in progress continue on the old ones
      */
     void leaveServer(int seen, boolean reconnect) {
-        if (at.compareAndSet(seen, seen + 1) && reconnect) {
+        // A single name may stand for several members, and only a new connection can reach another.
+        if (at.compareAndSet(seen, seen + 1) && (reconnect || (servers.size() == 1 && nextReconnect.isOver()))) {
+            nextReconnect = Deadline.after(RECONNECT_INTERVAL);
             for (Server server : servers) {
                 if (server.channel().getState(false) == ConnectivityState.READY) {
                     server.channel().enterIdle();
