@@ -11,12 +11,16 @@ import dev.mortise.lock.zookeeper.internal.connection.Session.Reply;
 import dev.mortise.lock.zookeeper.internal.connection.Sessions;
 import java.io.IOException;
 import java.time.Duration;
-import java.util.concurrent.TimeUnit;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeoutException;
 import org.apache.zookeeper.KeeperException.Code;
 
 /** Opens a first session at connect, to create the root node and learn the servers' limits. */
 final class Probe {
+    private static final int MOST_SESSIONS = 6;
+
     private Probe() {}
 
     /** Returns the session timeout that the servers grant when asked for {@code shortestLease}. */
@@ -24,41 +28,20 @@ final class Probe {
             String store, Connector connector, String chroot, Duration shortestLease, BackendContext context) {
         StoredLayout paths = new StoredLayout(chroot);
         Deadline limit = Deadline.after(context.callTimeout().toNanos());
-        int asked = (int) shortestLease.toMillis();
         try {
             while (true) {
-                // ZooKeeper's client limits a connection attempt to the session timeout, then sleeps up to a second.
-                boolean last = limit.left() <= TimeUnit.MILLISECONDS.toNanos(2L * asked);
-                Session first = new Session(connector, 0, asked, 1, context);
+                Session first = open(connector, shortestLease, limit, context);
                 try {
-                    Deadline until = last ? limit : Deadline.after(TimeUnit.MILLISECONDS.toNanos(asked));
-                    if (!until.get(first.state().opened())) {
-                        throw first.state().isRefused()
-                                ? Failures.ofCode(Code.AUTHFAILED.intValue(), paths.root())
-                                : Failures.noResponse("the session ended at once");
+                    if (!first.state().opened().join()) {
+                        throw Failures.ofCode(Code.AUTHFAILED.intValue(), paths.root());
                     }
                     Duration shortest = Duration.ofNanos(first.proof().timeout());
                     Reply root = new RootNode(paths, chroot).ensure(first, limit);
                     if (!root.is(Code.SESSIONEXPIRED)) {
                         return shortest;
                     }
-                } catch (TimeoutException e) {
-                    if (!last) {
-                        if (limit.left() < callTimeoutShare(context) * 2) {
-                            asked = Math.min(asked * 4, 60_000); // Connecting is slow: ask for a longer session.
-                        }
-                        continue;
-                    }
-                    throw Failures.noResponse(
-                            "no session within " + context.callTimeout().toMillis() + " ms ("
-                                    + connector.diagnose((int)
-                                            Math.max(50, context.callTimeout().toMillis() / 8)) + ")");
                 } finally {
-                    if (first.state().opened().isDone()) {
-                        first.state().close(callTimeoutShare(context));
-                    } else {
-                        Sessions.closeElsewhere(first, context.callTimeout().toNanos());
-                    }
+                    first.state().close(context.callTimeout().toNanos() / 4);
                 }
             }
         } catch (StoreFailure e) {
@@ -72,7 +55,40 @@ final class Probe {
         }
     }
 
-    private static long callTimeoutShare(BackendContext context) {
-        return context.callTimeout().toNanos() / 4;
+    /**
+     * Returns the first session that opens or is refused. A slow server looks like a silent one, so each session goes on
+     * while the next starts on another server.
+     */
+    private static Session open(Connector connector, Duration shortestLease, Deadline limit, BackendContext context)
+            throws StoreFailure, IOException, InterruptedException {
+        Duration timeout = context.callTimeout();
+        CompletableFuture<Session> first = new CompletableFuture<>();
+        List<Session> losers = new ArrayList<>();
+        try {
+            while (!limit.isOver()) {
+                // The session timeout limits the handshake, but also becomes the shortest lease. So it grows only late.
+                long leastMillis = limit.left() > timeout.toNanos() / 2 ? 0 : Math.min(timeout.toMillis() / 2, 60_000);
+                Session session =
+                        new Session(connector, 0, (int) Math.max(shortestLease.toMillis(), leastMillis), 1, context);
+                losers.add(session);
+                CompletableFuture<?> unused = session.state().opened().thenAccept(opened -> {
+                    if (opened || session.state().isRefused()) {
+                        first.complete(session);
+                    }
+                });
+                try {
+                    Session winner =
+                            limit.part(timeout.dividedBy(MOST_SESSIONS)).get(first);
+                    losers.remove(winner);
+                    return winner;
+                } catch (TimeoutException e) {
+                    // Try the next server too.
+                }
+            }
+            throw Failures.noResponse("no session within " + timeout.toMillis() + " ms ("
+                    + connector.diagnose((int) Math.max(50, timeout.toMillis() / 8)) + ")");
+        } finally {
+            losers.forEach(session -> Sessions.closeElsewhere(session, timeout.toNanos()));
+        }
     }
 }

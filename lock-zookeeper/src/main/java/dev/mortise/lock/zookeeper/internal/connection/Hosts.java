@@ -27,8 +27,8 @@ public final class Hosts implements HostProvider {
         default void connected() {}
 
         /** The client divides its session timeout by this number to get the timeout of an attempt. */
-        default int attemptsPerTimeout() {
-            return 1;
+        default int attemptsPerTimeout(int servers) {
+            return servers;
         }
     }
 
@@ -65,7 +65,7 @@ public final class Hosts implements HostProvider {
 
     @Override
     public int size() {
-        return Math.max(servers.get().size(), listener.attemptsPerTimeout());
+        return listener.attemptsPerTimeout(servers.get().size());
     }
 
     @Override

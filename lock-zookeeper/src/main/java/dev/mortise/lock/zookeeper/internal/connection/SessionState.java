@@ -88,12 +88,16 @@ public final class SessionState implements Watcher, Hosts.Listener {
         return handle;
     }
 
-    /** An attempt gets half of the call timeout, whatever the session timeout is. */
+    /**
+     * An attempt gets half of the call timeout, however long the session is. Only an open session must reach every server
+     * within its timeout: beside one that is slow to open, its creator starts another.
+     */
     @Override
-    public int attemptsPerTimeout() {
+    public int attemptsPerTimeout(int servers) {
         int granted = built.isDone() ? handle.getSessionTimeout() : 0;
         long millis = granted > 0 ? granted : askedMillis;
-        return (int) (millis / Math.max(1, TimeUnit.NANOSECONDS.toMillis(callTimeout / 2)));
+        long attemptMillis = Math.max(1, TimeUnit.NANOSECONDS.toMillis(callTimeout / 2));
+        return (int) Math.max(granted > 0 ? servers : 1, millis / attemptMillis);
     }
 
     @Override
