@@ -27,13 +27,22 @@ final class ClientTransport implements Transport {
     private final String name;
     private final RedissonClient client;
     private final RScript scripts;
+    private final Responses responses;
+
+    /** The client must have passed {@link #check}. */
+    ClientTransport(RedissonClient client, long timeoutNanos) {
+        name = nameOf(client);
+        this.client = client;
+        scripts = client.getScript(StringCodec.INSTANCE);
+        responses = new Responses(timeoutNanos);
+    }
 
     /**
      * Checks the client's configuration, without any I/O.
      *
      * @throws IllegalArgumentException if the client is not configured for a single server, or retries commands
      */
-    ClientTransport(int number, RedissonClient client) {
+    static void check(int number, RedissonClient client) {
         Config config = client.getConfig();
         if (!config.isSingleConfig()) {
             throw new IllegalArgumentException("client " + number
@@ -44,11 +53,12 @@ final class ClientTransport implements Transport {
             throw new IllegalArgumentException("client " + number + " has retryAttempts " + single.getRetryAttempts()
                     + ": it would repeat commands whose outcome is unknown; set it to 0");
         }
-        String address = single.getAddress();
-        // The name keeps only host and port of redis://user:password@host:port.
-        name = address.substring(Math.max(address.lastIndexOf('@'), address.lastIndexOf('/')) + 1);
-        this.client = client;
-        scripts = client.getScript(StringCodec.INSTANCE);
+    }
+
+    /** Keeps only the host and port of {@code redis://user:password@host:port}. */
+    static String nameOf(RedissonClient client) {
+        String address = client.getConfig().useSingleServer().getAddress();
+        return address.substring(Math.max(address.lastIndexOf('@'), address.lastIndexOf('/')) + 1);
     }
 
     @Override
@@ -66,6 +76,7 @@ final class ClientTransport implements Transport {
         }
         List<Object> names = List.copyOf(keys);
         Object[] values = arguments.toArray();
+        long sent = System.nanoTime();
         try {
             CompletableFuture<List<Object>> unused = (whole
                             ? scripts.<List<Object>>evalAsync(
@@ -75,6 +86,7 @@ final class ClientTransport implements Transport {
                     .toCompletableFuture()
                     .whenComplete((list, failure) -> {
                         if (list != null) {
+                            responses.received(sent);
                             result.complete(list);
                         } else if (failure != null && Failures.cause(failure) instanceof RedisNoScriptException) {
                             result.completeExceptionally(new NoScript());
@@ -88,6 +100,11 @@ final class ClientTransport implements Transport {
             result.completeExceptionally(new RequestFailure(ServerConnection.reason(e), Effect.POSSIBLE));
         }
         return result;
+    }
+
+    @Override
+    public boolean isSlow() {
+        return responses.isSlow();
     }
 
     /** Does nothing, because the connections belong to the application. */

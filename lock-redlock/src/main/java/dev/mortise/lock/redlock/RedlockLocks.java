@@ -7,7 +7,6 @@ import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Providers;
 import dev.mortise.lock.spi.StoreUri;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.StringJoiner;
@@ -61,14 +60,12 @@ public final class RedlockLocks {
     }
 
     private static LockBackend open(List<RedissonClient> clients, Map<String, String> options, BackendContext context) {
-        List<Transport> transports = new ArrayList<>();
         StringJoiner store = new StringJoiner(",", "redlock://", "");
-        for (RedissonClient client : clients) {
-            Transport transport = new ClientTransport(transports.size() + 1, client);
-            transports.add(transport);
-            store.add(transport.name());
+        for (int i = 0; i < clients.size(); i++) {
+            ClientTransport.check(i + 1, clients.get(i));
+            store.add(ClientTransport.nameOf(clients.get(i)));
         }
-        Opening.requireCount(transports.size(), "the list of clients");
+        Opening.requireCount(clients.size(), "the list of clients");
         List<String> known = List.of(Opening.ATTEMPT.name(), Opening.LONGEST.name(), Opening.ACCEPT_EVICTION.name());
         for (String name : options.keySet()) {
             if (!known.contains(name)) {
@@ -91,7 +88,9 @@ public final class RedlockLocks {
                         context,
                         timer.alarm(),
                         List.of(),
-                        (hosts, timeout) -> transports,
+                        (hosts, timeout) -> clients.stream()
+                                .<Transport>map(client -> new ClientTransport(client, timeout))
+                                .toList(),
                         timer::close)
                 .open();
     }

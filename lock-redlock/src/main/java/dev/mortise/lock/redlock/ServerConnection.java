@@ -4,7 +4,6 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import dev.mortise.lock.internal.Backoff;
 import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.Nanos;
-import dev.mortise.lock.internal.ResponseTime;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.TlsFailures;
 import dev.mortise.lock.redlock.internal.protocol.Failures;
@@ -58,9 +57,6 @@ final class ServerConnection implements Transport {
     /** The least time allowed for the first connection, because the JVM may have to load a thousand classes. */
     private static final long FIRST_CONNECTION_NANOS = TimeUnit.SECONDS.toNanos(5);
 
-    /** For how many node timeouts a server that has been slow may be silent. */
-    private static final int SLOW_TIMEOUTS = 4;
-
     private final String name;
     private final RedisClientConfig config;
     private final @Nullable Supplier<String> password;
@@ -68,8 +64,7 @@ final class ServerConnection implements Transport {
     private final Timer timer;
     private final long timeout;
 
-    private final ResponseTime recent = new ResponseTime();
-    private volatile long lastResponse = System.nanoTime();
+    private final Responses responses;
 
     private final Object lock = new Object();
 
@@ -115,6 +110,7 @@ final class ServerConnection implements Transport {
         this.tls = tls;
         this.timer = timer;
         this.timeout = timeout;
+        responses = new Responses(timeout);
     }
 
     @Override
@@ -174,12 +170,7 @@ final class ServerConnection implements Transport {
 
     @Override
     public boolean isSlow() {
-        return recent.nanos() > timeout / 2 && System.nanoTime() - lastResponse < SLOW_TIMEOUTS * timeout;
-    }
-
-    private void responded(long sent) {
-        lastResponse = System.nanoTime();
-        recent.add(lastResponse - sent);
+        return responses.isSlow();
     }
 
     @Override
@@ -286,7 +277,7 @@ final class ServerConnection implements Transport {
                             throw new CompletionException(error);
                         }
                         if (connected) { // The first response also waits for this JVM to load classes.
-                            responded(pinged);
+                            responses.received(pinged);
                         }
                         return created;
                     });
@@ -375,7 +366,7 @@ final class ServerConnection implements Transport {
             CompletableFuture<List<Object>> unused = response.whenComplete((list, error) -> {
                 waiting.remove(call);
                 if (list != null) {
-                    responded(call.since);
+                    responses.received(call.since);
                     call.complete(list);
                 } else if (error instanceof RedisNoScriptException) {
                     call.completeExceptionally(new NoScript());
@@ -427,8 +418,8 @@ final class ServerConnection implements Transport {
             watched.set(false);
             Waiting oldest = waiting.peek();
             if (oldest != null) {
-                long silence = System.nanoTime() - Nanos.later(oldest.since, lastResponse);
-                long limit = isSlow() ? SLOW_TIMEOUTS * timeout : timeout;
+                long silence = System.nanoTime() - Nanos.later(oldest.since, responses.lastAt());
+                long limit = responses.longestSilenceNanos();
                 if (silence >= limit) {
                     end("no answer within " + limit / 1_000_000 + " ms");
                 } else {
