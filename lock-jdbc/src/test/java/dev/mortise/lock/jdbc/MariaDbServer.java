@@ -124,6 +124,7 @@ public final class MariaDbServer extends ManagedServer {
                 "--no-defaults",
                 "--datadir=" + made.resolve("data"),
                 "--auth-root-authentication-method=normal",
+                "--tmpdir=" + made,
                 "--skip-test-db",
                 "--skip-name-resolve",
                 "--innodb-log-file-size=8M",
