@@ -26,6 +26,10 @@ record ReservationRows(LockClient locks, DataSource dataSource, String clock) {
     static final String POSTGRESQL_CLOCK = "SELECT CAST(extract(epoch FROM clock_timestamp()) * 1000 AS BIGINT)";
 
     private static final Duration PATIENCE = Duration.ofSeconds(2);
+
+    /** The deadline of a completed row, so that a clean-up by deadline keeps it. */
+    private static final long NEVER = Long.MAX_VALUE;
+
     private static final String TAKEN =
             "SELECT name FROM reservations WHERE name = ? AND (state = 'completed' OR deadline > ?)";
     private static final String OPEN = "SELECT name FROM reservations WHERE id = ? AND state = 'open' AND deadline > ?";
@@ -47,7 +51,7 @@ record ReservationRows(LockClient locks, DataSource dataSource, String clock) {
             if (isOpen(db, id, names, now)) {
                 work.run(db);
                 for (String name : names) {
-                    sql(db, "UPDATE reservations SET state = 'completed' WHERE name = ?", name);
+                    sql(db, "UPDATE reservations SET state = 'completed', deadline = ? WHERE name = ?", NEVER, name);
                 }
             }
             return sql(db, COMPLETED, id).containsAll(names);
@@ -107,7 +111,10 @@ record ReservationRows(LockClient locks, DataSource dataSource, String clock) {
             }
         }
         for (String name : names) {
-            sql(db, "DELETE FROM reservations WHERE name = ?", name);
+            // On MySQL and MariaDB, deleting a missing row locks a gap, and calls for different names deadlock.
+            if (!sql(db, "SELECT name FROM reservations WHERE name = ?", name).isEmpty()) {
+                sql(db, "DELETE FROM reservations WHERE name = ?", name);
+            }
             sql(db, "INSERT INTO reservations VALUES (?, ?, 'open', ?)", name, id, now + time.toMillis());
         }
         return true;

@@ -5,23 +5,36 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import com.zaxxer.hikari.HikariDataSource;
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.jdbc.MariaDbServer;
 import dev.mortise.lock.jdbc.PostgresServer;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
+import java.util.List;
+import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.IntStream;
 import javax.sql.DataSource;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.postgresql.ds.PGSimpleDataSource;
 import org.sqlite.SQLiteDataSource;
 
-/** The guide's calls, and each way in which a row ends, by the clocks of both databases. */
+/** The guide's calls, and each way in which a row ends, by the clock of each database. */
 @RealTime
 class ReservationRowsTest {
     private static final Duration LONG = Duration.ofMinutes(10);
@@ -43,7 +56,55 @@ class ReservationRowsTest {
             dataSource.setUrl(server.url() + "?user=test");
             ReservationRows rows = new ReservationRows(locks, dataSource, ReservationRows.POSTGRESQL_CLOCK);
             check(rows);
+            aCleanUpSellsNoSeatTwice(rows);
         }
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void onMariaDbAndMySqlDifferentEventsDoNotDeadlock(boolean mySql) throws Exception {
+        ExecutorService threads = Executors.newFixedThreadPool(16);
+        try (MariaDbServer server = mySql ? MariaDbServer.mySql(Map.of()) : new MariaDbServer();
+                HikariDataSource pool = new HikariDataSource()) {
+            pool.setJdbcUrl(server.url("test") + "?user=test");
+            run(pool, "CREATE TABLE " + ReservationRows.TABLE.replace("TEXT", "VARBINARY(512)"));
+            ReservationRows rows = new ReservationRows(locks, pool, "SELECT FLOOR(UNIX_TIMESTAMP(NOW(3)) * 1000)");
+            AtomicInteger handled = new AtomicInteger();
+            // The rows are missing, then expired, and then live.
+            for (Duration memory : List.of(Duration.ZERO, LONG, LONG)) {
+                List<Callable<Boolean>> events = IntStream.range(0, 200)
+                        .<Callable<Boolean>>mapToObj(
+                                i -> () -> rows.once("event/" + i, memory, db -> handled.incrementAndGet()))
+                        .toList();
+                for (Future<Boolean> event : threads.invokeAll(events)) {
+                    event.get();
+                }
+            }
+            assertThat(handled).hasValue(400);
+        } finally {
+            threads.shutdownNow();
+        }
+    }
+
+    private static void aCleanUpSellsNoSeatTwice(ReservationRows rows) throws Exception {
+        DataSource db = rows.dataSource();
+        // Release 1.1.0 left the deadline in a completed row.
+        run(db, "INSERT INTO reservations VALUES ('sold', 'x', 'completed', 1), ('expired', 'y', 'open', 1)");
+        run(
+                db,
+                Files.readAllLines(Path.of("../../docs/guides/reservation-rows.md")).stream()
+                        .filter(line -> line.startsWith("DELETE"))
+                        .findFirst()
+                        .orElseThrow());
+        assertThat(run(db, "SELECT name FROM reservations"))
+                .contains("b", "event/9")
+                .doesNotContain("expired");
+        assertThat(rows.reserve("z", Set.of("sold"), LONG)).isFalse();
+
+        run(db, "DELETE FROM reservations WHERE deadline < 2 * (" + rows.clock() + ")");
+        assertThat(rows.reserve("z", Set.of("ride/1"), LONG))
+                .as("after a clean-up by deadline alone")
+                .isFalse();
     }
 
     private static Set<String> run(DataSource dataSource, String statement) throws SQLException {
