@@ -48,7 +48,9 @@ import java.util.function.Consumer;
  * surrogates. Encode names without collisions or, if the store's keys are short, hash them with at least 128 bits.
  *
  * <p><b>Tokens.</b> A token is positive and unique to one grant of a name. It is larger than the token of every grant
- * of that name that was returned before this acquire began. Unless the backend declares
+ * of that name that was returned before this acquire began. It is also larger than the token of every earlier holder,
+ * even one whose acquire began later; a token that is drawn before the lock is taken can break that.
+ * Unless the backend declares
  * {@link Guarantees#claimPerLease()}, tokens must be below 2^61, because the client multiplies them by four. (A client
  * with a token epoch needs them below 2^54, or 2^56 with that flag.) Return a token only once it is as durable as
  * {@link Guarantees#tokensSurvive()} declares.

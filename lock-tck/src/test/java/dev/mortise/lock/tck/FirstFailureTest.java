@@ -37,7 +37,7 @@ import org.junit.jupiter.api.Test;
 class FirstFailureTest {
     private static final Delays DELAYS = new Delays(Duration.ofMillis(150), Duration.ofSeconds(1));
 
-    private static List<RuleResult> failures(Store store, Settings settings) throws Exception {
+    static List<RuleResult> failures(Store store, Settings settings) throws Exception {
         try (Kit kit = new Kit(store, settings)) {
             for (Rule rule : settings.asked()) {
                 kit.judge(rule);
@@ -57,7 +57,7 @@ class FirstFailureTest {
     }
 
     /** Leaves no time for shrinking. */
-    private static Settings replay(String script, Rule... rules) {
+    static Settings replay(String script, Rule... rules) {
         return new Settings(
                 Clock.MACHINE,
                 new Delays(Duration.ofSeconds(30), Duration.ZERO),

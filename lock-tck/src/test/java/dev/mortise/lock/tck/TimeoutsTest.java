@@ -30,10 +30,15 @@ import java.util.OptionalLong;
 import java.util.Random;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -98,7 +103,7 @@ class TimeoutsTest {
     void timeoutsBreakNoRuleOfTheModel() throws Exception {
         VirtualClock clock = new VirtualClock();
         Set<Rule> rules = RuleTest.rules(Method.SCENARIOS);
-        rules.add(Rule.R3_1);
+        rules.addAll(Set.of(Rule.R3_1, Rule.R5_3));
         Store store = busy(new SketchStore(clock, null, Duration.ofMillis(3)), 1);
         try (Kit kit = new Kit(store, Settings.dedicated(clock, DELAYS, 1, 3000, rules))) {
             for (Rule rule : rules) {
@@ -172,12 +177,100 @@ class TimeoutsTest {
     }
 
     @Test
-    void writesThatTimeOutAreNoConflictOfMarks() throws Exception {
-        AtomicInteger writes = new AtomicInteger();
+    void loginsOfAGrowingPoolThatTimeOutAreNoConflict() throws Exception {
+        AtomicInteger failedLogins = new AtomicInteger();
+        Store store = new WrappedStore(new MemoryTest().store(), backend -> new ForwardingBackend(backend) {
+            private final Semaphore connections = new Semaphore(1);
+
+            @Override
+            public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
+                try {
+                    if (!connections.tryAcquire()) {
+                        failedLogins.incrementAndGet();
+                        throw timeout(); // The new connection comes too late, and serves the next call.
+                    }
+                    LockSupport.parkNanos(2_000_000); // The request takes this long.
+                    return super.acquire(claim, patience);
+                } finally {
+                    connections.release();
+                }
+            }
+        });
+        assertThat(trial(store, Rule.R0_4).status()).isEqualTo(Status.PASSED);
+        assertThat(failedLogins).hasPositiveValue();
+    }
+
+    @Test
+    void aDuplicateKeyInARaceIsNotBlamedOnNamesOwnersOrLeases() throws Exception {
+        Set<String> rows = ConcurrentHashMap.newKeySet();
+        Store store = new WrappedStore(new MemoryTest().store(), backend -> new ForwardingBackend(backend) {
+            @Override
+            public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
+                // Each play has new names, so half of the races pass.
+                if (claim.name().hashCode() % 2 == 0 && !rows.contains(claim.name())) {
+                    LockSupport.parkNanos(5_000_000); // The time between the select and the insert.
+                    if (!rows.add(claim.name())) {
+                        throw LockStoreException.permanentFailure("model", "duplicate key", "retry", false, null);
+                    }
+                }
+                return super.acquire(claim, patience);
+            }
+        });
+        for (int run = 0; run < 20; run++) {
+            Settings settings =
+                    FirstFailureTest.replay("names 1; owners 1; leases 1; race a", Rule.R1_4, Rule.R2_7, Rule.R3_11);
+            assertThat(FirstFailureTest.failures(store, settings))
+                    .extracting(RuleResult::message)
+                    .isEmpty();
+        }
+        assertThat(trial(store, Rule.R0_4).message()).contains("duplicate key");
+    }
+
+    @Test
+    void aFirstAdvanceThatTimesOutInEveryClientIsRetried() throws Exception {
+        Store store = new WrappedStore(new MemoryTest().store(), backend -> new ForwardingBackend(backend) {
+            private final AtomicBoolean connected = new AtomicBoolean();
+
+            @Override
+            public OptionalLong advance(Claim by, long from, long to) {
+                if (!connected.getAndSet(true)) {
+                    throw timeout();
+                }
+                return super.advance(by, from, to);
+            }
+        });
+        assertThat(trial(store, Rule.R9_1).status()).isEqualTo(Status.PASSED);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aTokenThatIsDrawnBeforeTheLockIsFoundAlthoughAClientTimesOut(boolean timesOut) throws Exception {
+        AtomicLong sequence = new AtomicLong();
+        Store store = new WrappedStore(new MemoryTest().store(), backend -> new ForwardingBackend(backend) {
+            @Override
+            public Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
+                if (timesOut && Thread.currentThread().getName().equals("lock-tck-0")) {
+                    throw timeout();
+                }
+                long token = sequence.incrementAndGet();
+                LockSupport.parkNanos(token % 3 * 500_000); // The time between the two requests.
+                Attempt attempt = super.acquire(claim, Duration.ZERO);
+                return attempt.grant()
+                        .map(grant -> Attempt.granted(claim.granted(grant.lease(), token, grant.since())))
+                        .orElse(attempt);
+            }
+        });
+        assertThat(trial(store, Rule.R5_3).message()).contains("after a holder with token");
+    }
+
+    @ParameterizedTest
+    @CsvSource({"true, 50", "false, 20"})
+    void writesOrReadsThatTimeOutAreNoConflictOfMarks(boolean writes, int oneIn) throws Exception {
+        AtomicInteger calls = new AtomicInteger();
         Store store = new WrappedStore(new MemoryTest().store(), backend -> new ForwardingBackend(backend) {
             @Override
             public OptionalLong advance(Claim by, long from, long to) {
-                if (from >= 0 && writes.incrementAndGet() % 50 == 0) {
+                if ((from >= 0) == writes && calls.incrementAndGet() % oneIn == 0) {
                     throw timeout();
                 }
                 return super.advance(by, from, to);

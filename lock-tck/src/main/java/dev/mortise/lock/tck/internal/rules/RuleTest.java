@@ -99,8 +99,9 @@ public record RuleTest(Method method, Trials.Body trial) {
             case R4_7 -> Method.SCENARIOS.alone();
             case R4_8 -> Method.BESIDE_SCENARIOS.with(WaitingTrials::everyPatience);
             case R4_9 -> Method.BESIDE_SCENARIOS.with(WaitingTrials::holderIsNotBlocked);
-            case R5_1, R5_3, R5_4, R5_5, R5_6 -> Method.SCENARIOS.alone();
+            case R5_1, R5_4, R5_5, R5_6 -> Method.SCENARIOS.alone();
             case R5_2 -> Method.AFTER_SCENARIOS.with(Trials.ignoringFailures(GrantTrials::manyTokens));
+            case R5_3 -> Method.AFTER_SCENARIOS.with(Trials.ignoringFailures(GrantTrials::contendedTokens));
             case R5_7 -> Method.IDLE.alone();
             case R6_1, R6_2, R6_3, R6_4, R6_5, R6_6, R6_7, R6_8, R6_9 -> Method.FAULTS.alone();
             case R7_1, R7_2, R7_3, R7_4, R7_5 -> Method.SCENARIOS.alone();

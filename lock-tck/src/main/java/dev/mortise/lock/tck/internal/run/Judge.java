@@ -61,6 +61,7 @@ record Judge(
         for (Kind kind : List.of(Kind.NAMES, Kind.OWNERS, Kind.LEASES)) {
             if (first.isPresent()
                     && scenario.find(kind).isPresent()
+                    && scenario.find(Kind.RACE).isEmpty() // A race can pass by chance.
                     && !fails(scenario.without(kind), lease, at)
                     && (verdict.findings().isEmpty()
                             ? throwsAgain(

@@ -28,6 +28,9 @@ public record Trials(Store store, Settings settings, Clients clients, ProxyContr
             try {
                 return body.run(trial);
             } catch (LockStoreException e) {
+                if (trial.unsafe != null) {
+                    throw e; // It must not hide what another thread of the trial has found.
+                }
                 return 0;
             }
         };

@@ -123,6 +123,7 @@ public final class ConnectionTrials {
         for (int run = 0; run == 0 || (racing.size() > alone.size() && run < 8); run++) {
             try (LockBackend one = Clients.connect(trial.store()::connect);
                     LockBackend other = Clients.connect(trial.store()::connect)) {
+                racing.addAll(growPools(trial, List.of(one, other)));
                 int before = racing.size();
                 int calls = RACERS * raceForAllStates(trial, List.of(one, other), racing);
                 runsThatThrew += racing.size() > before ? 1 : 0;
@@ -139,6 +140,16 @@ public final class ConnectionTrials {
                     "among simultaneous calls for one lock, " + racing.size() + " threw; the first: " + racing.peek());
         }
         return 1;
+    }
+
+    /**
+     * Makes concurrent calls without a conflict, so that a login that times out does not count as one. Returns the
+     * failures that are not transient.
+     */
+    private static List<RuntimeException> growPools(Trial trial, List<LockBackend> clients) throws Exception {
+        Queue<RuntimeException> thrown = new ConcurrentLinkedQueue<>();
+        Trial.inParallel(8 * RACERS, i -> use(trial, clients.get(i % clients.size()), trial.newName(), thrown));
+        return thrown.stream().filter(e -> !Timeouts.isTransient(e)).toList();
     }
 
     /** Races for locks that are new, just released or expired, so that a store's conflicts occur. Returns how often. */

@@ -7,6 +7,7 @@ import static dev.mortise.lock.tck.internal.run.Trial.start;
 import static dev.mortise.lock.tck.internal.run.Trial.tryAcquire;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -22,12 +23,15 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
 
 /** Chapters 3 and 5: the cases of leases and tokens that need threads, many calls or an extreme length. */
 public final class GrantTrials {
     /** This many grants take a counter past 99, and past the range of a byte. */
     private static final int GRANTS = 130;
+
+    private static final int CONTENDED_TRIES = 500;
 
     private GrantTrials() {}
 
@@ -122,6 +126,29 @@ public final class GrantTrials {
                 last = token;
             }
         }
+        return 1;
+    }
+
+    /** A whole hold of one client can fall between two requests of another client's acquire. */
+    public static int contendedTokens(Trial trial) throws Exception {
+        List<LockBackend> clients = Stream.generate(trial::connect).limit(4).toList();
+        String name = trial.newName();
+        AtomicLong largest = new AtomicLong();
+        Deadline end = Deadline.after(trial.seconds(3));
+        Trial.inParallel(clients.size(), i -> {
+            for (int tries = 0; tries < CONTENDED_TRIES && !end.isOver(); tries++) {
+                tryAcquire(clients.get(i), name, trial.longLease()).ifPresent(grant -> {
+                    long before = largest.getAndAccumulate(grant.token(), Math::max);
+                    try {
+                        trial.requireSafe(
+                                grant.token() > before || Trial.overdue(grant),
+                                "a holder got token " + grant.token() + ", after a holder with token " + before);
+                    } finally {
+                        clients.get(i).release(grant.claim());
+                    }
+                });
+            }
+        });
         return 1;
     }
 

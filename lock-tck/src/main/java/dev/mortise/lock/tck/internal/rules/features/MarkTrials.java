@@ -7,6 +7,7 @@ import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Faults;
+import dev.mortise.lock.tck.internal.run.Timeouts;
 import dev.mortise.lock.tck.internal.run.Trial;
 import java.time.Duration;
 import java.util.List;
@@ -23,7 +24,8 @@ public final class MarkTrials {
     public static int outliveClients(Trial trial) {
         String name = trial.newName();
         try (LockBackend first = trial.store().connect()) {
-            accepted(first.advance(trial.claim(name), 0, 2), "an advance from 0 of a new mark");
+            Claim by = trial.claim(name);
+            accepted(Timeouts.RETRIES.call(() -> first.advance(by, 0, 2)), "an advance from 0 of a new mark");
         }
         refused(read(trial, trial.connect(), name), 2, "a read after the client closed");
         return 1;
@@ -42,8 +44,9 @@ public final class MarkTrials {
         int racing = trial.timeouts();
         for (int calls = 0; trial.timeouts() < 2 * racing; calls++) {
             require(calls < 20 * rounds, racing + " simultaneous advances threw, where they should have been refused");
-            // A write, because a store's reads may never time out.
+            // As in a race, because a store may time out only on writes, or only on reads.
             backends.get(0).advance(trial.claim(name), rounds + calls, rounds + calls + 1);
+            read(trial, backends.get(0), name);
         }
         return rounds;
     }
