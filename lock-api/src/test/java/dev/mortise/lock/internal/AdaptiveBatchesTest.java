@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.Callable;
@@ -55,10 +56,14 @@ class AdaptiveBatchesTest {
                 .toList();
     }
 
-    /** Leaves a batch of 40 calls in flight, which will time out. */
-    private List<FutureTask<String>> sendDoomedBatch() {
+    private void startLoneCall() {
         var unused = start(() -> combiner.call(
                 "lone", 1, Deadline.after(LONG), () -> "" + Deadline.after(LONG).awaitInOrder(end::await)));
+    }
+
+    /** Leaves a batch of 40 calls in flight, which will time out. */
+    private List<FutureTask<String>> sendDoomedBatch() {
+        startLoneCall();
         queue(1, "first");
         await().until(() -> sizes.size() == 1);
         List<FutureTask<String>> doomed = queue(40, "times out");
@@ -138,5 +143,24 @@ class AdaptiveBatchesTest {
             assertThat(e).hasMessageContaining("earlier calls of this client");
         }
         assertThat(sizes).containsExactly(1, 40);
+    }
+
+    @Test
+    void aPauseThatCatchesEverySenderShedsNoCall() throws Exception {
+        Duration timeout = Duration.ofSeconds(2);
+        combiner = Combiner.ofAcquires("test-batch", 8, timeout, this::send);
+        startLoneCall();
+        List<FutureTask<String>> caught = new ArrayList<>();
+        while (caught.size() < 8) {
+            caught.addAll(queue(1, "caught"));
+            await().until(() -> sizes.size() == caught.size());
+        }
+        Deadline.after(timeout).pause(timeout.toNanos() * 2 / 5);
+        responses.release(9);
+        for (FutureTask<String> call : caught) {
+            call.get();
+        }
+        Deadline belowHalf = Deadline.after(timeout.dividedBy(2).minusMillis(1));
+        assertThat(combiner.call("late", 1, belowHalf, () -> "late")).isEqualTo("late");
     }
 }
