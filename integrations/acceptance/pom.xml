@@ -50,6 +50,7 @@
             <mortise.version>${project.version}</mortise.version>
             <mortise.boot-versions>${spring-boot.version},${spring-boot4.version}</mortise.boot-versions>
             <mortise.older-boot-version>${spring-boot34.version}</mortise.older-boot-version>
+            <mortise.resilience4j-version>${resilience4j.version}</mortise.resilience4j-version>
             <mortise.local-repository>${settings.localRepository}</mortise.local-repository>
           </systemPropertyVariables>
         </configuration>

@@ -4,9 +4,12 @@ import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.spring.CurrentLease;
 import dev.mortise.lock.spring.Locked;
+import io.github.resilience4j.circuitbreaker.CircuitBreakerRegistry;
+import io.github.resilience4j.circuitbreaker.annotation.CircuitBreaker;
 import jakarta.persistence.Entity;
 import jakarta.persistence.EntityManager;
 import jakarta.persistence.Id;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.springframework.beans.factory.annotation.Qualifier;
 import org.springframework.boot.SpringApplication;
@@ -29,11 +32,13 @@ public class JpaApplication {
     private final EntityManager entities;
     private final Work work;
     private final LockClient other;
+    private final CircuitBreakerRegistry breakers;
 
-    JpaApplication(EntityManager entities, Work work, @Qualifier("other") LockClient other) {
+    JpaApplication(EntityManager entities, Work work, @Qualifier("other") LockClient other, CircuitBreakerRegistry breakers) {
         this.entities = entities;
         this.work = work;
         this.other = other;
+        this.breakers = breakers;
     }
 
     public static void main(String[] args) {
@@ -60,15 +65,29 @@ public class JpaApplication {
         work.alwaysFail();
     }
 
-    @GetMapping("/slow")
-    public String slow() {
+    @GetMapping("/slow/{kind}")
+    public String slow(@PathVariable String kind) {
         AtomicInteger runs = new AtomicInteger();
         try {
-            work.overrun(runs);
+            switch (kind) {
+                case "job" -> work.overrun(runs);
+                case "read-only" -> work.overrunReadOnly(runs);
+                default -> work.overrunPlain(runs);
+            }
             return "returned";
         } catch (LeaseLostException e) {
             return "lost after run " + runs;
         }
+    }
+
+    @GetMapping("/event/{isOpen}")
+    public String event(@PathVariable boolean isOpen) {
+        if (isOpen) {
+            breakers.circuitBreaker("events").transitionToOpenState();
+        } else {
+            breakers.circuitBreaker("events").reset();
+        }
+        return work.handle().orElse("skipped");
     }
 
     @GetMapping("/other/{name}")
@@ -123,6 +142,30 @@ public class JpaApplication {
         public void overrun(AtomicInteger runs) {
             runs.incrementAndGet();
             CurrentLease.get().lost().toCompletableFuture().join();
+        }
+
+        @Locked(name = "report", atMostEvery = "55m", holdAtMost = "2s")
+        @Transactional(readOnly = true)
+        @RETRYABLE
+        public void overrunReadOnly(AtomicInteger runs) {
+            overrun(runs);
+        }
+
+        @Locked(name = "plain", holdAtMost = "2s")
+        @RETRYABLE(EXCLUDES = LeaseLostException.class)
+        public void overrunPlain(AtomicInteger runs) {
+            overrun(runs);
+        }
+
+        @Locked(name = "event", onceFor = "1h")
+        @CircuitBreaker(name = "events", fallbackMethod = "unavailable")
+        @Transactional
+        public Optional<String> handle() {
+            return Optional.of("handled");
+        }
+
+        public Optional<String> unavailable(RuntimeException failure) {
+            return Optional.of("unavailable");
         }
 
         @Locked(name = "retried", atMostEvery = "1h")

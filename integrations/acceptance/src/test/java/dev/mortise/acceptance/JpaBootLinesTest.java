@@ -21,7 +21,9 @@ import org.junit.jupiter.params.AfterParameterizedClassInvocation;
 import org.junit.jupiter.params.BeforeParameterizedClassInvocation;
 import org.junit.jupiter.params.Parameter;
 import org.junit.jupiter.params.ParameterizedClass;
+import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.FieldSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** A JPA application on each Boot line's defaults, with that line's Hibernate, HikariCP, retries and Actuator. */
 @Tag("thorough")
@@ -46,11 +48,14 @@ class JpaBootLinesTest {
         String retry = "@org.springframework." + (three ? "retry" : "resilience") + ".annotation.";
         String source = Files.readString(Path.of("src/test/resources/JpaApplication.java"))
                 .replace("@ENABLE_RETRY", retry + (three ? "EnableRetry" : "EnableResilientMethods"))
+                .replace("EXCLUDES", three ? "noRetryFor" : "excludes")
                 .replace("@RETRYABLE", retry + "Retryable");
         List<String> dependencies = Stream.concat(
                         Stream.of(
                                 "org.springframework.boot:spring-boot-starter-data-jpa",
-                                "org.springframework.boot:spring-boot-starter-cache"),
+                                "org.springframework.boot:spring-boot-starter-cache",
+                                "io.github.resilience4j:resilience4j-spring-boot" + boot.charAt(0) + ":"
+                                        + System.getProperty("mortise.resilience4j-version")),
                         three ? Stream.of("org.springframework.retry:spring-retry") : Stream.empty())
                 .toList();
         return new OutsideBuild(Files.createDirectory(folder.resolve(boot)))
@@ -147,8 +152,16 @@ class JpaBootLinesTest {
     }
 
     @Test
-    void aRetriedJobThatOutlastsItsLeaseRunsOnce() {
-        assertThat(get("/slow")).isEqualTo("lost after run 1");
+    void anEventThatMeetsAnOpenBreakerIsHandledAtItsNextDelivery() {
+        assertThat(get("/event/true")).isEqualTo("unavailable");
+        assertThat(get("/event/false")).isEqualTo("handled");
+        assertThat(get("/event/false")).isEqualTo("skipped");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"job", "read-only", "excluded"})
+    void aRetriedMethodThatOutlastsItsLeaseRunsOnce(String kind) {
+        assertThat(get("/slow/" + kind)).isEqualTo("lost after run 1");
     }
 
     @Test

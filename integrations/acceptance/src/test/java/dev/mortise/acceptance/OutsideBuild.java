@@ -42,7 +42,7 @@ final class OutsideBuild {
         }
     }
 
-    /** Builds a web application of one class, with the starter and further dependencies, each {@code GROUP:ARTIFACT}. */
+    /** Builds a web application of one class, with the starter and further dependencies, each {@code GROUP:ARTIFACT[:VERSION]}. */
     synchronized Path fatJar(
             String boot, String mainClass, String source, List<String> dependencies, String... mavenOptions)
             throws Exception {
@@ -65,7 +65,8 @@ final class OutsideBuild {
     }
 
     private static String xml(String dependency) {
-        return "<dependency><groupId>" + dependency.replace(":", "</groupId><artifactId>")
-                + "</artifactId></dependency>";
+        String[] parts = dependency.split(":", -1);
+        return "<dependency><groupId>%s</groupId><artifactId>%s</artifactId>%s</dependency>"
+                .formatted(parts[0], parts[1], parts.length > 2 ? "<version>" + parts[2] + "</version>" : "");
     }
 }

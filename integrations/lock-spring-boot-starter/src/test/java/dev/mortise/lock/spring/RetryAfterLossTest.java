@@ -8,6 +8,7 @@ import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.RealTime;
 import java.util.Iterator;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiConsumer;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -61,6 +62,24 @@ class RetryAfterLossTest extends Applications {
 
     @Transactional
     static class TransactionalJobs extends Jobs {
+        @Override
+        public void atMost(int id, Runnable work) {
+            work.run();
+        }
+
+        @Override
+        public void untilDone(int id, Runnable work) {
+            work.run();
+        }
+
+        @Override
+        public void once(int id, Runnable work) {
+            work.run();
+        }
+    }
+
+    @Transactional(readOnly = true)
+    static class Reports extends Jobs {
         @Override
         public void atMost(int id, Runnable work) {
             work.run();
@@ -182,5 +201,22 @@ class RetryAfterLossTest extends Applications {
             loseLease();
         }));
         assertThat(booked()).isOne();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"atMost", "untilDone", "once"})
+    void aRetryDoesNotRepeatAReadOnlyAttemptThatReturned(String method) {
+        BiConsumer<Integer, Runnable> job = retried(Reports.class, method);
+        AtomicInteger sent = new AtomicInteger();
+        assertThatThrownBy(() -> job.accept(1, () -> {
+                    sent.incrementAndGet();
+                    loseLease();
+                }))
+                .isInstanceOf(LeaseLostException.class);
+        assertThat(sent).hasValue(1);
+
+        job.accept(2, sent::incrementAndGet);
+        job.accept(2, sent::incrementAndGet);
+        assertThat(sent).hasValue(2);
     }
 }

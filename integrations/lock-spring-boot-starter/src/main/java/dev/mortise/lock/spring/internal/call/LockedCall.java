@@ -28,6 +28,7 @@ import org.springframework.aop.ProxyMethodInvocation;
 import org.springframework.dao.CannotAcquireLockException;
 import org.springframework.transaction.IllegalTransactionStateException;
 import org.springframework.transaction.support.ResourceHolderSupport;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.util.ReflectionUtils;
 
 /** One call of a {@link Locked} method, from the wait for its locks to their release. */
@@ -69,7 +70,7 @@ final class LockedCall {
     /** The stage of a future reads it on another thread. */
     private volatile boolean committedBehindFence;
 
-    /** Whether a job or an event's handler has returned, and its transaction, if it has one, has committed. */
+    /** Whether a job or an event's handler has returned, and its transaction, if it can write, has committed. */
     private boolean succeeded;
 
     /** An outer retry gets this loss again, because it would otherwise repeat finished work. */
@@ -146,15 +147,19 @@ final class LockedCall {
     /** The loss is a suppressed exception if a callback has thrown after the commit. */
     private void rememberLoss(Throwable failure) {
         if (succeeded) {
-            Stream.concat(Stream.of(failure), Stream.of(failure.getSuppressed()))
-                    .filter(LeaseLostException.class::isInstance)
-                    .findFirst()
-                    .ifPresent(loss -> lossAfterSuccess = (LeaseLostException) loss);
+            lossIn(failure).ifPresent(loss -> lossAfterSuccess = loss);
         }
     }
 
+    private static Optional<LeaseLostException> lossIn(Throwable failure) {
+        return Stream.concat(Stream.of(failure), Stream.of(failure.getSuppressed()))
+                .filter(LeaseLostException.class::isInstance)
+                .map(LeaseLostException.class::cast)
+                .findFirst();
+    }
+
     /** Keeps a recipe from recording a success. */
-    private static final class RolledBack extends Exception {
+    private static final class NotDone extends Exception {
         private static final long serialVersionUID = 1;
     }
 
@@ -170,8 +175,9 @@ final class LockedCall {
             } catch (Throwable e) {
                 throw new UndeclaredThrowableException(e);
             }
-            if (commit == Commit.MISSING) {
-                throw new RolledBack();
+            // A fallback inside the lock can return although the method has not.
+            if (commit == Commit.MISSING || (method.kind().recordsSuccess() && !succeeded)) {
+                throw new NotDone();
             }
             phase = Phase.RETURNED;
         };
@@ -192,7 +198,12 @@ final class LockedCall {
                             .holdAtMost(method.holdAtMost())
                             .atMostEvery(method.interval(), Duration.ZERO, body);
             };
-        } catch (RolledBack e) {
+        } catch (NotDone e) {
+            // Unless a transaction has rolled it back, work may have run without the lock.
+            Optional<LeaseLostException> lost = lossIn(e);
+            if (lost.isPresent() && commit != Commit.MISSING) {
+                throw lost.get();
+            }
             return result;
         } catch (LeaseLostException e) {
             rememberLoss(e);
@@ -285,7 +296,8 @@ final class LockedCall {
         leases.forEach(Lease::ensureHeld);
         Object value = invokeMethod(inner);
         if (method.isJob() || method.kind() == Kind.ONCE) {
-            if (Transactions.Snapshot.take().isOpen()) {
+            if (Transactions.Snapshot.take().isOpen()
+                    && !TransactionSynchronizationManager.isCurrentTransactionReadOnly()) {
                 Transactions.afterCommit(() -> succeeded = true);
             } else {
                 succeeded = true;

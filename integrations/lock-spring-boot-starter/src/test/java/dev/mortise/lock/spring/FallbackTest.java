@@ -1,0 +1,90 @@
+package dev.mortise.lock.spring;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import dev.mortise.lock.LeaseLostException;
+import dev.mortise.lock.RealTime;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Function;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.context.annotation.Import;
+import org.springframework.retry.annotation.Recover;
+import org.springframework.retry.annotation.RetryConfiguration;
+import org.springframework.retry.annotation.Retryable;
+import org.springframework.transaction.annotation.Transactional;
+
+/** A fallback that runs inside the lock is no success of the method. */
+@RealTime
+class FallbackTest extends Applications {
+    private final AtomicInteger handled = new AtomicInteger();
+
+    @Import(RetryConfiguration.class)
+    static class Handlers {
+        @Locked(name = "event", onceFor = "55m", key = "#p0")
+        @Retryable(maxAttempts = 1)
+        public Optional<Integer> once(int id, Runnable work) {
+            work.run();
+            return Optional.of(200);
+        }
+
+        @Locked(name = "job", untilDoneEvery = "55m")
+        @Retryable(maxAttempts = 1)
+        public Optional<Integer> untilDone(Runnable work) {
+            return once(1, work);
+        }
+
+        @Locked(name = "event", onceFor = "55m", key = "#p0")
+        @Retryable(maxAttempts = 1)
+        @Transactional
+        public Optional<Integer> inTransaction(int id, Runnable work) {
+            return once(id, work);
+        }
+
+        @Recover
+        public Optional<Integer> unavailable(RuntimeException failure) {
+            return Optional.of(503);
+        }
+    }
+
+    private Function<Runnable, Optional<Integer>> handler(boolean once) {
+        Handlers handlers = start(Handlers.class);
+        return once ? work -> handlers.once(1, work) : handlers::untilDone;
+    }
+
+    private static Runnable failingAfter(Runnable step) {
+        return () -> {
+            step.run();
+            throw new ArithmeticException();
+        };
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void theNextCallAfterAFallbackRuns(boolean once) {
+        Function<Runnable, Optional<Integer>> handler = handler(once);
+        assertThat(handler.apply(failingAfter(() -> {}))).contains(503);
+        assertThat(handler.apply(handled::incrementAndGet)).contains(200);
+        assertThat(handler.apply(handled::incrementAndGet)).isEmpty();
+        assertThat(handled).hasValue(1);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void aFallbackHidesNoLoss(boolean once) {
+        Function<Runnable, Optional<Integer>> handler = handler(once);
+        Runnable unnoticedLoss = () -> store.evict(CurrentLease.get().name());
+        assertThatThrownBy(() -> handler.apply(failingAfter(this::loseLease))).isInstanceOf(LeaseLostException.class);
+        assertThatThrownBy(() -> handler.apply(failingAfter(unnoticedLoss))).isInstanceOf(LeaseLostException.class);
+    }
+
+    @Test
+    void afterARollbackTheCallerGetsTheFallbackDespiteALoss() {
+        Handlers handlers = start(Handlers.class);
+        assertThat(handlers.inTransaction(1, failingAfter(this::loseLease))).contains(503);
+        assertThat(handlers.inTransaction(1, () -> {})).contains(200);
+    }
+}
