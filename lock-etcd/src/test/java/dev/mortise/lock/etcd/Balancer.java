@@ -18,11 +18,16 @@ final class Balancer implements AutoCloseable {
 
     final AtomicInteger connections = new AtomicInteger();
 
-    private final ServerSocket listener = new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
+    private final ServerSocket listener;
     private final List<Socket> sockets = new CopyOnWriteArrayList<>();
     private volatile CompletableFuture<Void> healed = CompletableFuture.completedFuture(null);
 
     Balancer(int target) throws IOException {
+        this("127.0.0.1", 0, target);
+    }
+
+    Balancer(String address, int port, int target) throws IOException {
+        listener = new ServerSocket(port, 1, InetAddress.getByName(address));
         this.target = target;
         Threads.start("test-balancer", this::accept);
     }

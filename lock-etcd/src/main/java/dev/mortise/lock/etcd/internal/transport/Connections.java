@@ -35,6 +35,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Stream;
 import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
 
@@ -66,6 +67,13 @@ public final class Connections {
     /** The index of the current server, modulo the number of servers. */
     private final AtomicInteger at = new AtomicInteger();
 
+    /**
+     * A second channel to a single name, which may stand for several members. It is used from a member's error until the
+     * next silence, because a random address can be worse than the first.
+     */
+    private @Nullable Server anyMember;
+
+    private volatile boolean usesAnyMember;
     private volatile Deadline nextReconnect = Deadline.after(0);
     private volatile boolean closed;
 
@@ -115,15 +123,17 @@ public final class Connections {
                     // Detects dead connections. etcd refuses pings more frequent than every five seconds.
                     .keepAliveTime(10, TimeUnit.SECONDS)
                     .keepAliveTimeout(Math.max(1, callTimeout.toMillis()), TimeUnit.MILLISECONDS);
-            if (addresses.size() == 1) {
-                builder.defaultServiceConfig(ANY_ADDRESS);
-            }
             if (ssl == null) {
                 builder.usePlaintext();
             } else {
                 builder.sslContext(ssl);
             }
             servers.add(new Server(address.toString(), builder.build()));
+            if (addresses.size() == 1) {
+                anyMember = new Server(
+                        address.toString(),
+                        builder.defaultServiceConfig(ANY_ADDRESS).build());
+            }
         }
     }
 
@@ -152,10 +162,11 @@ public final class Connections {
     }
 
     Server server(int position) {
-        return servers.get(Math.floorMod(position, servers.size()));
+        return usesAnyMember && anyMember != null ? anyMember : servers.get(Math.floorMod(position, servers.size()));
     }
 
     void use(Server server) {
+        usesAnyMember = false;
         at.set(servers.indexOf(server));
     }
 
@@ -166,15 +177,22 @@ public final class Connections {
      *     Calls in progress continue on the old ones
      */
     void leaveServer(int seen, boolean reconnect) {
-        // A single name may stand for several members, and only a new connection can reach another.
-        if (at.compareAndSet(seen, seen + 1) && (reconnect || (servers.size() == 1 && nextReconnect.isOver()))) {
-            nextReconnect = Deadline.after(RECONNECT_INTERVAL);
-            for (Server server : servers) {
-                if (server.channel().getState(false) == ConnectivityState.READY) {
-                    server.channel().enterIdle();
-                }
+        // Behind a single name, only a new connection can reach another member.
+        boolean seeksMember = !reconnect && anyMember != null && isConnected(server(seen)) && nextReconnect.isOver();
+        if (at.compareAndSet(seen, seen + 1) && (reconnect || seeksMember)) {
+            if (anyMember != null) {
+                nextReconnect = seeksMember ? Deadline.after(RECONNECT_INTERVAL) : nextReconnect;
+                anyMember.channel().enterIdle();
+                usesAnyMember = seeksMember;
             }
+            servers.stream()
+                    .filter(Connections::isConnected)
+                    .forEach(server -> server.channel().enterIdle());
         }
+    }
+
+    private static boolean isConnected(Server server) {
+        return server.channel().getState(false) == ConnectivityState.READY;
     }
 
     /** Sends one message, and returns the first response. Cancelling the future cancels the call. */
@@ -270,9 +288,11 @@ public final class Connections {
     void close(Runnable cancelStreams) {
         closed = true;
         cancelStreams.run();
-        servers.forEach(server -> server.channel().shutdownNow());
+        List<Server> all =
+                Stream.concat(servers.stream(), Stream.ofNullable(anyMember)).toList();
+        all.forEach(server -> server.channel().shutdownNow());
         boolean interrupted = false;
-        for (Server server : servers) {
+        for (Server server : all) {
             try {
                 // Channels log errors if their event loop ends first.
                 server.channel().awaitTermination(1, TimeUnit.SECONDS);
