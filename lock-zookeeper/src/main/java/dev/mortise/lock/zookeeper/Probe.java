@@ -66,10 +66,8 @@ final class Probe {
         List<Session> losers = new ArrayList<>();
         try {
             while (!limit.isOver()) {
-                // The session timeout limits the handshake, but also becomes the shortest lease. So it grows only late.
-                long leastMillis = limit.left() > timeout.toNanos() / 2 ? 0 : Math.min(timeout.toMillis() / 2, 60_000);
-                Session session =
-                        new Session(connector, 0, (int) Math.max(shortestLease.toMillis(), leastMillis), 1, context);
+                int askedMillis = (int) Math.max(shortestLease.toMillis(), leastMillis(timeout, limit.left()));
+                Session session = new Session(connector, 0, askedMillis, 1, context);
                 losers.add(session);
                 CompletableFuture<?> unused = session.state().opened().thenAccept(opened -> {
                     if (opened || session.state().isRefused()) {
@@ -90,5 +88,13 @@ final class Probe {
         } finally {
             losers.forEach(session -> Sessions.closeElsewhere(session, timeout.toNanos()));
         }
+    }
+
+    /** The session timeout limits the handshake, but also becomes the shortest lease. So it grows only late. */
+    static long leastMillis(Duration timeout, long leftNanos) {
+        if (leftNanos > timeout.toNanos() / 2) {
+            return 0;
+        }
+        return Math.min(timeout.toMillis() / 2, leftNanos > timeout.toNanos() / 3 ? 4_000 : 60_000);
     }
 }

@@ -95,4 +95,11 @@ class ConnectTest {
         // The one connection is that of the query.
         await().until(() -> SERVER.metrics().get("num_alive_connections").equals("1"));
     }
+
+    @ParameterizedTest
+    @CsvSource({"15001, 0", "15000, 4000", "10001, 4000", "10000, 15000"})
+    void aLongCallTimeoutRaisesTheShortestLeaseOnlyLate(long leftMillis, long expectedMillis) {
+        assertThat(Probe.leastMillis(ofSeconds(30), ofMillis(leftMillis).toNanos()))
+                .isEqualTo(expectedMillis);
+    }
 }
