@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import java.lang.reflect.Proxy;
+import java.net.SocketTimeoutException;
 import java.sql.Connection;
 import java.sql.Driver;
 import java.sql.SQLException;
@@ -17,7 +18,11 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests the connector with a fake driver, so that the test decides when each connection arrives. */
 class ConnectorTest {
@@ -28,8 +33,11 @@ class ConnectorTest {
 
     private final List<Connection> closed = new CopyOnWriteArrayList<>();
 
-    private final Driver driver =
-            proxy(Driver.class, (self, method) -> answers.take().call());
+    private final AtomicInteger logins = new AtomicInteger();
+    private final Driver driver = proxy(Driver.class, (self, method) -> {
+        logins.incrementAndGet();
+        return answers.take().call();
+    });
 
     private interface Body {
         Object call(Object self, String method) throws Exception;
@@ -116,5 +124,44 @@ class ConnectorTest {
             throw new SQLException("mine");
         });
         assertThatThrownBy(() -> connect(connector, LONG_NANOS)).hasMessage("mine");
+    }
+
+    private void timesOut(Connector connector, int calls) {
+        for (int i = 0; i < calls; i++) {
+            assertThatThrownBy(() -> connect(connector, 10_000_000)).isInstanceOf(Connector.Timeout.class);
+        }
+    }
+
+    @Test
+    void aSilentServerGetsOneLoginPerInterval() {
+        Duration interval = Duration.ofMillis(200);
+        Connector connector = new Connector(Duration.ZERO, interval);
+        long start = System.nanoTime();
+        timesOut(connector, 60);
+        int intervals = (int) ((System.nanoTime() - start) / interval.toNanos());
+        await().untilAsserted(() -> assertThat(logins).hasValueBetween(3, 2 + intervals));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"connection, 7", "refusal, 7", "timeout, 2"})
+    void anyResponseLetsAllWaitingCallsLogIn(String outcome, int expectedLogins) throws Exception {
+        Connector connector = new Connector(Duration.ZERO, Duration.ofMinutes(10));
+        timesOut(connector, 5);
+        await().until(() -> logins.get() == 2);
+        answers.add(() -> switch (outcome) {
+            case "refusal" -> throw new SQLException("wrong password");
+            case "timeout" -> throw new SQLException(new SocketTimeoutException());
+            default -> connection();
+        });
+        await().until(() -> outcome.equals("connection") ? !closed.isEmpty() : answers.isEmpty());
+        List<FutureTask<Connection>> calls = Stream.generate(() -> new FutureTask<>(
+                        () -> connect(connector, Duration.ofSeconds(2).toNanos())))
+                .limit(5)
+                .toList();
+        calls.forEach(call -> new Thread(call).start());
+        for (FutureTask<Connection> call : calls) {
+            assertThatThrownBy(call::get).hasCauseInstanceOf(Connector.Timeout.class);
+        }
+        assertThat(logins).hasValue(expectedLogins);
     }
 }

@@ -1,0 +1,119 @@
+package dev.mortise.lock.jdbc;
+
+import static dev.mortise.lock.jdbc.TestStore.acquire;
+import static dev.mortise.lock.jdbc.TestStore.claim;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.QuietLog;
+import dev.mortise.lock.RealTime;
+import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.LockBackend;
+import dev.mortise.lock.spi.StoreUri;
+import dev.mortise.lock.tck.TcpProxy;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.Map;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.MethodSource;
+
+/** A server that is frozen, or slow to log clients in, gets few logins and serves the client again. */
+@RealTime
+@ExtendWith(QuietLog.class)
+class SlowLoginTest {
+    private static final Duration TIMEOUT = Duration.ofSeconds(1);
+
+    @AutoClose
+    private final Resources resources = new Resources();
+
+    @AutoClose("shutdownNow")
+    private final ExecutorService threads = Executors.newCachedThreadPool();
+
+    private final AtomicInteger logins = new AtomicInteger();
+    private volatile Duration loginDelay = Duration.ZERO;
+    private TcpProxy network;
+
+    static Stream<TestStore.Kind> kinds() {
+        return TestStore.Kind.matching("(POSTGRESQL|MARIADB|MYSQL).*");
+    }
+
+    private LockBackend client(TestStore.Kind kind) throws IOException {
+        ServerStore store = (ServerStore) resources.add(kind.open(null));
+        network = resources.add(new TcpProxy(store.port));
+        ServerSocket relay = resources.add(new ServerSocket(0, 200, InetAddress.getLoopbackAddress()));
+        threads.submit(() -> {
+            while (true) {
+                Socket client = relay.accept();
+                logins.incrementAndGet();
+                threads.submit(() -> forwardLate(client));
+            }
+        });
+        StoreUri uri = StoreUri.parse(
+                store.url().replace(":" + store.port, ":" + relay.getLocalPort()), store.options(Map.of()));
+        return store.opened(
+                PostgresFixture.openWithRetry(() -> store.provider().open(uri, TestStore.context(TIMEOUT))));
+    }
+
+    private long forwardLate(Socket client) throws Exception {
+        try (client) {
+            Thread.sleep(loginDelay.toMillis());
+            Socket server = new Socket(InetAddress.getLoopbackAddress(), network.port());
+            threads.submit(() -> copy(server, client));
+            return copy(client, server);
+        }
+    }
+
+    private static long copy(Socket from, Socket to) throws IOException {
+        try (to) {
+            to.setTcpNoDelay(true);
+            return from.getInputStream().transferTo(to.getOutputStream());
+        }
+    }
+
+    @ParameterizedTest
+    @MethodSource("kinds")
+    void aLoginThatOutlastsItsCallServesALaterOne(TestStore.Kind kind) throws Exception {
+        LockBackend client = client(kind);
+        loginDelay = Duration.ofMillis(1500);
+        network.cut();
+        Claim claim = claim("a");
+        await().atMost(Duration.ofSeconds(20))
+                .ignoreException(LockStoreException.class)
+                .until(() -> acquire(client, claim).isPresent());
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"POSTGRESQL_ADVISORY", "MARIADB_ADVISORY"})
+    void aSilentServerGetsNoLoginForEachCall(TestStore.Kind kind) throws Exception {
+        LockBackend client = client(kind);
+        loginDelay = Duration.ofMinutes(1);
+        network.cut();
+        Runnable fails = () -> assertThatThrownBy(() -> acquire(client, claim(TestStore.owner())))
+                .isInstanceOf(LockStoreException.class);
+        // The first call finds the broken connection, and the second the silence.
+        fails.run();
+        fails.run();
+        logins.set(0);
+        for (int round = 0; round < 3; round++) {
+            for (Future<Object> each : threads.invokeAll(Collections.nCopies(6, Executors.callable(fails)))) {
+                each.get();
+            }
+        }
+        // PostgreSQL's driver repeats a login without TLS.
+        assertThat(logins).hasValueBetween(2, 9);
+    }
+}
