@@ -14,7 +14,7 @@ public class Refusal extends SQLException {
         this(what, advice, cause, false);
     }
 
-    Refusal(String what, String advice, @Nullable Throwable cause, boolean temporary) {
+    protected Refusal(String what, String advice, @Nullable Throwable cause, boolean temporary) {
         super(what, cause);
         this.advice = advice;
         this.temporary = temporary;

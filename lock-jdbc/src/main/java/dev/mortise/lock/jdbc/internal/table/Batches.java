@@ -84,7 +84,10 @@ final class Batches {
         IdentityHashMap<Request, Attempt> results = new IdentityHashMap<>();
         Call call = connections.forAcquireBatch(deadline);
         record Granted(List<Map.Entry<String, Long>> tokens, long since) {}
-        send(SqlEffect.WRITE, call, (db, since) -> new Granted(statements().acquire(db, entries(open)), since))
+        send(SqlEffect.WRITE, call, (db, since) -> {
+                    dialect.stalledCommits().beforeAcquire(db.session);
+                    return new Granted(statements().acquire(db, entries(open)), since);
+                })
                 .ifPresent(granted -> {
                     for (Map.Entry<String, Long> token : granted.tokens()) {
                         Request request = Objects.requireNonNull(open.remove(token.getKey()));

@@ -77,6 +77,7 @@ final class TableAcquisition {
                 ? dialect.statements().acquireAtOnce()
                 : dialect.statements().texts().acquire();
         Optional<Grant> grant = connections.send(operation, SqlEffect.WRITE, call, (db, since) -> {
+            dialect.stalledCommits().beforeAcquire(db.session);
             return Optional.ofNullable(dialect.statements().acquire(db, acquire, name, claim.owner(), leaseMillis))
                     .map(token -> claim.granted(Duration.ofMillis(leaseMillis), token, since));
         });

@@ -1,8 +1,10 @@
 package dev.mortise.lock.jdbc.internal.table;
 
 import dev.mortise.lock.internal.Ids;
+import dev.mortise.lock.jdbc.internal.connection.PreparedConnection;
 import dev.mortise.lock.jdbc.internal.connection.SessionSource;
 import dev.mortise.lock.jdbc.internal.sql.Dialect;
+import dev.mortise.lock.jdbc.internal.sql.LockStatements;
 import dev.mortise.lock.jdbc.internal.sql.Pruner;
 import dev.mortise.lock.jdbc.internal.sql.Row;
 import dev.mortise.lock.jdbc.internal.sql.ServerDialect;
@@ -17,6 +19,7 @@ import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
+import java.sql.SQLException;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
@@ -155,13 +158,19 @@ public final class TableBackend implements LockBackend {
                                 "release " + name,
                                 SqlEffect.WRITE,
                                 call,
-                                (db, since) -> durable
-                                        ? dialect.statements().releaseDurably(db, name, claim.owner())
-                                        : dialect.statements().release(db, name, claim.owner()))));
+                                (db, since) -> releaseAlone(db, name, claim.owner(), durable))));
         if (live) {
             acquisition.onReleased(name);
         }
         return live;
+    }
+
+    private boolean releaseAlone(PreparedConnection db, String name, String owner, boolean durable)
+            throws SQLException {
+        LockStatements sql = dialect.statements();
+        return dialect.stalledCommits()
+                .release(
+                        db.session, () -> durable ? sql.releaseDurably(db, name, owner) : sql.release(db, name, owner));
     }
 
     @Override

@@ -41,7 +41,14 @@ class PostgresSessionTest {
         AtomicBoolean warned = new AtomicBoolean();
         try (LogLines log = new LogLines()) {
             for (int i = 0; i < 2; i++) {
-                new PostgresSession(stub(Connection.class, connection), source, errors, false, warned).abandoned();
+                new PostgresSession(
+                                stub(Connection.class, connection),
+                                source,
+                                errors,
+                                false,
+                                warned,
+                                new PostgresStalledCommits(errors))
+                        .abandoned();
             }
             return log.containing("query executor");
         }
