@@ -28,6 +28,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
@@ -45,6 +46,7 @@ class SlowLoginTest {
 
     private final AtomicInteger logins = new AtomicInteger();
     private volatile Duration loginDelay = Duration.ZERO;
+    private final AtomicInteger toRefuse = new AtomicInteger();
     private TcpProxy network;
 
     static Stream<TestStore.Kind> kinds() {
@@ -71,6 +73,9 @@ class SlowLoginTest {
     private long forwardLate(Socket client) throws Exception {
         try (client) {
             Thread.sleep(loginDelay.toMillis());
+            if (toRefuse.getAndDecrement() > 0) {
+                return 0;
+            }
             Socket server = new Socket(InetAddress.getLoopbackAddress(), network.port());
             threads.submit(() -> copy(server, client));
             return copy(client, server);
@@ -115,5 +120,20 @@ class SlowLoginTest {
         }
         // PostgreSQL's driver repeats a login without TLS.
         assertThat(logins).hasValueBetween(2, 9);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"1, true", "2, false"})
+    void thePoolReportsOnlyASecondBrokenLogin(int refused, boolean served) throws Exception {
+        LockBackend client = client(TestStore.Kind.MARIADB);
+        // A lost response makes the pool drop its connection.
+        network.loseReplyTo(request -> request.contains("dropped"));
+        assertThatThrownBy(() -> client.holder("dropped")).isInstanceOf(LockStoreException.class);
+        toRefuse.set(refused);
+        if (served) {
+            assertThat(client.holder("a")).isEmpty();
+        } else {
+            assertThatThrownBy(() -> client.holder("a")).hasMessageNotContaining("did not answer");
+        }
     }
 }

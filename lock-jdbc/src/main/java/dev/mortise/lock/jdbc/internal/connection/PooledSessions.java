@@ -116,7 +116,7 @@ public final class PooledSessions implements SessionSource {
         @Override
         public Connection getConnection() throws SQLException {
             Connection opened = first.getAndSet(null);
-            while (opened == null) {
+            for (int attempt = 1; opened == null; attempt++) {
                 if (closed) {
                     throw new SQLException("the pool is closed");
                 }
@@ -125,8 +125,13 @@ public final class PooledSessions implements SessionSource {
                 } catch (Connector.Timeout e) {
                     awaitDemand();
                 } catch (SQLException | RuntimeException e) {
-                    demand.drainPermits();
-                    borrower.failWaiting(e);
+                    // One broken login must not fail all the calls that wait for it.
+                    boolean broken = e instanceof SQLException sql
+                            && SqlErrors.state(sql).startsWith("08");
+                    if (attempt > 1 || !broken) {
+                        demand.drainPermits();
+                        borrower.failWaiting(e);
+                    }
                     awaitDemand();
                 }
             }
