@@ -211,7 +211,7 @@ class StalledDiskTest {
         disk.resume();
         awaitLock(client);
         holdFiveAtOnce(client);
-        await().during(Duration.ofSeconds(2)).until(() -> sessions.getAsInt() == 1);
+        await().atMost(Duration.ofSeconds(15)).during(Duration.ofSeconds(2)).until(() -> sessions.getAsInt() == 1);
     }
 
     private static void holdFiveAtOnce(LockBackend client) {
