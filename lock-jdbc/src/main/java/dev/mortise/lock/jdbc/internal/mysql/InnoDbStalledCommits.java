@@ -24,6 +24,9 @@ final class InnoDbStalledCommits implements StalledCommits {
     /** After a restart, an id may belong to one of the server's own threads, which have other commands. */
     private static final Set<String> STATEMENT_COMMANDS = Set.of("Query", "Prepare", "Execute", "Killed");
 
+    /** These states can outlast their limit if the server's clock steps. */
+    private static final Set<String> TIMED_WAITS = Set.of("User sleep", "User lock");
+
     private final Set<Long> abandoned = ConcurrentHashMap.newKeySet();
     private final boolean ownsConnections;
     private volatile Deadline nextCheck = Deadline.after(0);
@@ -58,13 +61,15 @@ final class InnoDbStalledCommits implements StalledCommits {
                 ResultSet row = statement.executeQuery("SHOW PROCESSLIST")) {
             while (row.next()) {
                 String command = String.valueOf(row.getString("Command"));
-                if (!STATEMENT_COMMANDS.contains(command) || !ended.remove(row.getLong("Id"))) {
+                if (command.equals("Sleep") || !ended.remove(row.getLong("Id"))) {
                     continue;
                 }
-                if (String.valueOf(row.getString("State")).matches("(?i).*(commit|semi-sync).*")) {
+                String state = String.valueOf(row.getString("State"));
+                if (state.matches("(?i).*(commit|semi-sync).*")) {
                     return true;
                 }
-                if (row.getLong("Time") >= STUCK_SECONDS) {
+                boolean mayNeedDisk = STATEMENT_COMMANDS.contains(command) && !TIMED_WAITS.contains(state);
+                if (mayNeedDisk && row.getLong("Time") >= STUCK_SECONDS) {
                     stuck++;
                 }
             }

@@ -24,6 +24,8 @@ class InnoDbStalledCommitsTest {
         "2, Killed,      Updating, 9, true",
         "2, Query,       Update,   1, false",
         "3, Query,       Sending data, 9, false",
+        "2, Query,       User sleep, 9, false",
+        "2, Query,       User lock,  9, false",
         "2, Sleep,       ,         9, false",
         "2, Binlog Dump, ,         9, false"
     })
