@@ -38,19 +38,24 @@ import java.util.OptionalLong;
  * {@code SessionTrackerImpl.touchSession}. Thread-safe.
  */
 public final class SessionProof {
+    /** A candidate for w1, with t1 and r1. */
+    private record Activity(long sent, long answered) {}
+
+    /** A candidate for w2: by r2, the server has reported the activity to the leader. */
+    private record Report(Activity activity, long answered) {}
+
     private final long tau;
     private final long grain;
     private long timeout;
     private boolean opened;
     private long end;
 
-    /** The candidates for w1, oldest first, each as {t1, r1}. */
-    private final ArrayDeque<long[]> requests = new ArrayDeque<>();
+    // Both are oldest first.
+    private final ArrayDeque<Activity> activities = new ArrayDeque<>();
+    private final ArrayDeque<Report> reports = new ArrayDeque<>();
 
-    /** The candidates for w2, oldest first, each as {r2, the t1 of its w1}. */
-    private final ArrayDeque<long[]> writes = new ArrayDeque<>();
-
-    private long lastBase;
+    /** The t1 of the latest report, or the start of the session. */
+    private long lastReported;
 
     /** The latest end of any lease that was granted on this session. */
     private long promised;
@@ -74,7 +79,7 @@ public final class SessionProof {
         this.timeout = timeout;
         opened = true;
         end = begun + timeout;
-        lastBase = begun;
+        lastReported = begun;
         promised = begun;
     }
 
@@ -134,25 +139,36 @@ public final class SessionProof {
             return;
         }
         if (write) {
-            while (!writes.isEmpty() && writes.peekFirst()[0] - sent <= 0) {
-                end = Math.max(end - lastBase, writes.pollFirst()[1] + timeout - lastBase) + lastBase;
-            }
-            long[] first = null;
-            while (!requests.isEmpty() && requests.peekFirst()[1] - (sent - tau) <= 0) {
-                first = requests.pollFirst();
-            }
-            if (first != null) {
-                // Keep this w1 for the next write, for which no later request may be old enough.
-                requests.addFirst(first);
-                if (first[0] - lastBase > 0) {
-                    lastBase = first[0];
-                    writes.addLast(new long[] {at, first[0]});
-                }
-            }
+            confirmReports(sent);
+            reportActivity(sent, at);
         }
-        long[] last = requests.peekLast();
-        if (last == null || sent - last[0] >= grain) {
-            requests.addLast(new long[] {sent, at});
+        Activity last = activities.peekLast();
+        if (last == null || sent - last.sent() >= grain) {
+            activities.addLast(new Activity(sent, at));
+        }
+    }
+
+    /** Uses a write as w3. */
+    private void confirmReports(long sent) {
+        while (!reports.isEmpty() && Nanos.reached(sent, reports.getFirst().answered())) {
+            end = Nanos.later(end, reports.removeFirst().activity().sent() + timeout);
+        }
+    }
+
+    /** Uses a write as w2, for the latest activity that is old enough. */
+    private void reportActivity(long sent, long at) {
+        Activity latest = null;
+        while (!activities.isEmpty()
+                && Nanos.reached(sent, activities.getFirst().answered() + tau)) {
+            latest = activities.removeFirst();
+        }
+        if (latest != null) {
+            // Keep this w1 for the next write, for which no later request may be old enough.
+            activities.addFirst(latest);
+            if (latest.sent() - lastReported > 0) {
+                lastReported = latest.sent();
+                reports.addLast(new Report(latest, at));
+            }
         }
     }
 
