@@ -66,6 +66,16 @@ final class Acquisition {
      */
     private record Reply(@Nullable Grant grant, long rest, long sent) {}
 
+    /** What a request does with the lock's queue if it is refused. */
+    private sealed interface QueueStep {}
+
+    private record StayOut() implements QueueStep {}
+
+    /** Joins the queue under this id, or keeps the place. */
+    private record Join(String entry) implements QueueStep {}
+
+    private record Leave() implements QueueStep {}
+
     Attempt acquire(Claim claim, Duration patience) throws InterruptedException {
         long leaseMillis = Settings.leaseMillis(claim);
         StoredLayout keys = settings.keys(claim.name());
@@ -81,17 +91,15 @@ final class Acquisition {
         try {
             contention.letOthersFirst(keys, end);
             while (true) {
-                String queueEntry = waiter == null || end.isOver() ? null : waiters.beginRequest(waiter);
+                QueueStep step = nextStep(waiter, queued, end);
                 boolean wasQueued = queued;
-                queued |= queueEntry != null;
-                // A waiter without a subscription or without time leaves the queue with this request.
-                Reply reply = tryOnce(
-                        claim, keys, leaseMillis, queueEntry == null && wasQueued ? "" : queueEntry, wasQueued, end);
+                queued |= step instanceof Join;
+                Reply reply = tryOnce(claim, keys, leaseMillis, step, wasQueued, end);
                 Grant grant = reply.grant();
                 if (grant != null) {
                     return Attempt.granted(grant);
                 }
-                queued = queueEntry != null;
+                queued = step instanceof Join;
                 Duration rest = Duration.ofMillis(Math.abs(reply.rest()));
                 if (end.isOver()) {
                     if (queued) {
@@ -103,7 +111,7 @@ final class Acquisition {
                     waiter = waiters.join(keys.channel(), claim.owner());
                 }
                 // The subscription may have started after this request was sent.
-                if (queueEntry == null || !waiters.isSubscribed(keys.channel())) {
+                if (!queued || !waiters.isSubscribed(keys.channel())) {
                     if (!subscriber.subscribe(
                             waiter, end.part(settings.context().callTimeout()))) {
                         requireOpen(keys, claim, queued);
@@ -128,13 +136,24 @@ final class Acquisition {
                 }
             }
         } catch (InterruptedException e) {
-            boolean unused = !queued || release.tryRelease(claim);
+            if (queued) {
+                release.tryRelease(claim);
+            }
             throw e;
         } finally {
             if (waiter != null) {
                 waiters.leave(waiter);
             }
         }
+    }
+
+    /** A waiter without a subscription or without time leaves the queue with its next request. */
+    private QueueStep nextStep(Waiters.@Nullable Waiter waiter, boolean queued, Deadline end) {
+        String entry = waiter == null || end.isOver() ? null : waiters.beginRequest(waiter);
+        if (entry != null) {
+            return new Join(entry);
+        }
+        return queued ? new Leave() : new StayOut();
     }
 
     private void requireOpen(StoredLayout keys, Claim claim, boolean queued) {
@@ -152,18 +171,17 @@ final class Acquisition {
     /**
      * Sends one acquire request.
      *
-     * @param queueEntry the waiter's id in the queue; empty to leave the queue; null to stay out of it
      * @param queued whether the waiter is already queued
      */
     private Reply tryOnce(
-            Claim claim, StoredLayout keys, long leaseMillis, @Nullable String queueEntry, boolean queued, Deadline end)
+            Claim claim, StoredLayout keys, long leaseMillis, QueueStep step, boolean queued, Deadline end)
             throws InterruptedException {
         String tried = "acquire " + keys;
         long callTimeout = settings.context().callTimeout().toNanos();
         // No request may outlast the patience plus one call timeout.
         Deadline deadline = end.plus(callTimeout).part(callTimeout);
         List<String> scriptKeys = keys.forGrant(claim.owner());
-        List<String> arguments = acquireArguments(claim.owner(), leaseMillis, queueEntry);
+        List<String> arguments = acquireArguments(claim.owner(), leaseMillis, step);
         try {
             Response response = settings.replicas() == 0
                     ? pipelines.run(settings.slot(keys), deadline, Script.ACQUIRE, scriptKeys, arguments)
@@ -188,8 +206,10 @@ final class Acquisition {
                             0,
                             response.sent());
             if (Thread.interrupted()) {
-                // If this release fails, the engine retries it.
-                boolean unused = reply.grant() == null || release.tryRelease(claim);
+                if (reply.grant() != null) {
+                    // If this release fails, the engine retries it.
+                    release.tryRelease(claim);
+                }
                 throw new InterruptedException();
             }
             return reply;
@@ -234,7 +254,7 @@ final class Acquisition {
                                             release.request(keys, claim.owner()),
                                             Script.ACQUIRE.run(
                                                     keys.forGrant(next.owner()),
-                                                    acquireArguments(next.owner(), leaseMillis, null))));
+                                                    acquireArguments(next.owner(), leaseMillis, new StayOut()))));
                             // Handle the acquire first, so that a failed release cannot hide a grant.
                             if (both.get(1) instanceof Long && both.get(0) instanceof Long given && given < 0) {
                                 // Other clients wait, so the local waiter must join their queue itself.
@@ -290,18 +310,15 @@ final class Acquisition {
         });
     }
 
-    /**
-     * Returns the arguments of {@code acquire.lua}.
-     *
-     * @param queueEntry the queue entry, as for {@link #tryOnce}
-     */
-    private List<String> acquireArguments(String owner, long leaseMillis, @Nullable String queueEntry) {
+    /** Returns the arguments of {@code acquire.lua}. */
+    private List<String> acquireArguments(String owner, long leaseMillis, QueueStep step) {
         List<String> arguments = new ArrayList<>(5);
         arguments.add(owner);
         arguments.add(String.valueOf(leaseMillis));
         arguments.add(String.valueOf(leaseMillis + 1));
-        if (queueEntry != null) {
-            arguments.add(queueEntry);
+        if (!(step instanceof StayOut)) {
+            // The script takes an empty id as the request to leave.
+            arguments.add(step instanceof Join join ? join.entry() : "");
             if (settings.replicas() == 0 && !settings.slotted()) {
                 // Allows a hand-off. A release can neither wait for replicas nor count the subscribers on other Cluster
                 // nodes.
