@@ -6,19 +6,21 @@ import dev.mortise.lock.tck.internal.model.Event.Outcome;
 import dev.mortise.lock.tck.internal.model.History;
 import dev.mortise.lock.tck.internal.model.History.Finding;
 import dev.mortise.lock.tck.internal.model.Rule;
+import dev.mortise.lock.tck.internal.process.LogEntry.Field;
+import dev.mortise.lock.tck.internal.process.LogEntry.Kind;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -33,16 +35,16 @@ final class ClientLog {
     private final int client;
     private final History history;
     private final long callTimeout;
-    private final List<String[]> lines = new ArrayList<>();
+    private final List<LogEntry> entries;
     private final Map<Integer, String> name = new HashMap<>();
     private final Map<Integer, Long> requested = new HashMap<>();
-    private final Map<Integer, String[]> adopting = new HashMap<>();
+    private final Map<Integer, LogEntry> adopting = new HashMap<>();
     private final Map<Integer, Long> releasing = new HashMap<>();
     private final Map<Integer, Long> detaching = new HashMap<>();
     private final Map<Integer, Long> token = new HashMap<>();
     private final Map<Integer, Long> granted = new HashMap<>();
     private final Map<Integer, Long> reading = new HashMap<>();
-    private final Map<Integer, String[]> writing = new HashMap<>();
+    private final Map<Integer, LogEntry> writing = new HashMap<>();
     private final Set<Integer> held = new HashSet<>();
 
     /** When this client last held each lock, by name. */
@@ -64,18 +66,19 @@ final class ClientLog {
         while (end > 0 && all[end - 1] != '\n') {
             end--; // A killed process may leave a partial line.
         }
-        new String(all, 0, end, StandardCharsets.UTF_8).lines().forEach(line -> lines.add(line.split(" ", -1)));
+        entries = new String(all, 0, end, StandardCharsets.UTF_8)
+                .lines()
+                .map(LogEntry::parse)
+                .toList();
     }
 
     /** The deadlines of the leases that the client holds, by attempt. */
     Map<Integer, Long> deadlines() {
         Map<Integer, Long> deadlines = new HashMap<>();
-        for (String[] w : lines) {
-            int attempt = Integer.parseInt(w[1]);
-            switch (w[0]) {
-                case "granted", "adopted" -> deadlines.put(attempt, Long.parseLong(w[4]));
-                case "held" -> deadlines.put(attempt, Long.parseLong(w[5]));
-                case "release", "detach", "over" -> deadlines.remove(attempt);
+        for (LogEntry entry : entries) {
+            switch (entry.kind()) {
+                case ACQUIRE_DONE, ADOPT_DONE, RENEWED -> deadlines.put(entry.attempt(), entry.number(Field.DEADLINE));
+                case RELEASE, DETACH, LOST_EARLY, LOST_AT_DEADLINE -> deadlines.remove(entry.attempt());
                 default -> {}
             }
         }
@@ -84,144 +87,139 @@ final class ClientLog {
 
     /** Adds the events, given when the process was stopped and when, if at all, it was killed. */
     void addToHistory(List<Span> stops, @Nullable Span kill) {
-        lines.forEach(line -> read(line, stops));
+        entries.forEach(entry -> read(entry, stops));
         if (kill == null) {
             return;
         }
         // Requests in flight at the kill took effect within a call timeout, if at all.
         long dead = kill.until + callTimeout;
         requested.forEach((attempt, at) -> add(attempt, Op.ACQUIRE, Outcome.UNKNOWN, at, dead));
-        adopting.forEach((attempt, w) -> adopted(attempt, w, Outcome.UNKNOWN, dead));
+        adopting.values()
+                .forEach(begun -> adoption(begun, Outcome.UNKNOWN, dead).ifPresent(history::add));
         releasing.forEach((attempt, at) -> add(attempt, Op.RELEASE, Outcome.UNKNOWN, at, dead));
         detaching.forEach((attempt, at) -> add(attempt, Op.RENEW, Outcome.UNKNOWN, at, dead));
-        writing.forEach((attempt, w) -> wrote(attempt, w, Outcome.UNKNOWN, dead));
+        writing.values().forEach(begun -> wrote(begun, Outcome.UNKNOWN, dead));
         for (int attempt : held) {
             add(attempt, Op.LOST, Outcome.DONE, kill.from, kill.from);
             add(attempt, Op.RENEW, Outcome.UNKNOWN, kill.from, dead);
         }
     }
 
-    private void read(String[] w, List<Span> stops) {
-        int attempt = Integer.parseInt(w[1]);
-        long at = Long.parseLong(w[2]);
-        switch (w[0]) {
-            case "acquire" -> {
-                name.put(attempt, w[3]);
+    private void read(LogEntry entry, List<Span> stops) {
+        int attempt = entry.attempt();
+        long at = entry.at();
+        switch (entry.kind()) {
+            case ACQUIRE -> {
+                name.put(attempt, entry.text(Field.NAME));
                 requested.put(attempt, at);
             }
-            case "granted" -> {
-                grant(attempt, at, w);
-                history.add(event(attempt, Op.ACQUIRE, Outcome.DONE, requested(attempt, at), at)
-                        .granted(Long.parseLong(w[3]), since(w[4]), length));
+            case ACQUIRE_DONE -> grant(entry, event(attempt, Op.ACQUIRE, Outcome.DONE, begun(requested, entry), at));
+            case ACQUIRE_REFUSED -> refused(attempt, begun(requested, entry), at);
+            case ACQUIRE_UNKNOWN -> {
+                history.unanswered(Op.ACQUIRE, entry.error());
+                add(attempt, Op.ACQUIRE, Outcome.UNKNOWN, begun(requested, entry), at);
             }
-            case "refused" -> {
-                long begun = requested(attempt, at);
-                if (!heldLockSince(name.getOrDefault(attempt, ""), begun)) {
-                    // The client API does not expose the holder's remaining time.
-                    history.add(event(attempt, Op.ACQUIRE, Outcome.REFUSED, begun, at)
-                            .value(-1));
-                }
-            }
-            case "unknown" -> {
-                history.unanswered(Op.ACQUIRE, w[3].replace('_', ' '));
-                add(attempt, Op.ACQUIRE, Outcome.UNKNOWN, requested(attempt, at), at);
-            }
-            case "failed" -> {
-                history.failed("client " + client + ": " + w[3].replace('_', ' '));
+            case UNEXPECTED_EXCEPTION -> {
+                history.failed("client " + client + ": " + entry.error());
                 if (requested.containsKey(attempt)) {
-                    add(attempt, Op.ACQUIRE, Outcome.UNKNOWN, requested(attempt, at), at);
+                    add(attempt, Op.ACQUIRE, Outcome.UNKNOWN, begun(requested, entry), at);
                 }
             }
-            case "adopt" -> {
-                name.put(attempt, w[3]);
-                adopting.put(attempt, w);
+            case ADOPT -> {
+                name.put(attempt, entry.text(Field.NAME));
+                adopting.put(attempt, entry);
             }
-            case "adopted" -> {
-                grant(attempt, at, w);
-                String[] begun = adopting.remove(attempt);
-                if (begun != null) {
-                    history.add(event(attempt, Op.ADOPT, Outcome.DONE, Long.parseLong(begun[2]), at)
-                            .after(Integer.parseInt(begun[4]))
-                            .granted(Long.parseLong(w[3]), since(w[4]), length));
-                }
-            }
-            case "unheired" -> adopted(attempt, adopting.remove(attempt), Outcome.REFUSED, at);
-            case "unadopted" -> adopted(attempt, adopting.remove(attempt), Outcome.UNKNOWN, at);
-            // The renewal was confirmed between two samples, and may have been sent before the first.
-            case "held" -> {
-                long earliest = Math.max(granted.getOrDefault(attempt, at), Long.parseLong(w[3]) - callTimeout);
-                history.add(event(attempt, Op.RENEW, Outcome.DONE, Math.min(earliest, at), at)
-                        .granted(Long.parseLong(w[4]), since(w[5]), length));
-            }
-            case "uncertain" -> {
+            case ADOPT_DONE ->
+                grant(
+                        entry,
+                        adoption(adopting.remove(attempt), Outcome.DONE, at).orElse(null));
+            case ADOPT_REFUSED ->
+                adoption(adopting.remove(attempt), Outcome.REFUSED, at).ifPresent(history::add);
+            case ADOPT_UNKNOWN ->
+                adoption(adopting.remove(attempt), Outcome.UNKNOWN, at).ifPresent(history::add);
+            case RENEWED -> history.add(withLease(renewal(entry, Outcome.DONE, at), entry));
+            case RENEWAL_UNKNOWN -> {
                 if (held.contains(attempt)) {
                     add(attempt, Op.RENEW, Outcome.UNKNOWN, at - callTimeout, at);
                 }
             }
-            case "over" -> {
-                ended(attempt, at);
-                if (w[4].equals("deadline")) {
-                    history.tried(Rule.R6_8);
-                }
-                add(attempt, Op.LOST, Outcome.DONE, at, at);
-                // A renewal may have been in flight, and its response was never logged.
-                long before = Long.parseLong(w[3]);
-                long sent = at;
-                for (Span stop : stops) {
-                    if (stop.until >= before && stop.from <= at) {
-                        sent = Math.min(sent, stop.from + callTimeout);
-                    }
-                }
-                long requested = Math.max(granted.getOrDefault(attempt, sent), before - callTimeout);
-                add(attempt, Op.RENEW, Outcome.UNKNOWN, Math.min(requested, sent), sent);
-            }
-            case "late" ->
-                history.broken(new Finding(
-                        Rule.R6_8,
-                        "client " + client + " still held its lease #" + attempt + " (token "
-                                + token.getOrDefault(attempt, 0L) + ") "
-                                + ms(Long.parseLong(w[3]))
-                                + " after the deadline that it had reported, without a confirmed renewal"));
-            case "again" ->
-                history.broken(new Finding(
-                        Rule.R6_8,
-                        "client " + client + " held its lease #" + attempt + " (token "
-                                + token.getOrDefault(attempt, 0L) + ") again after the lease had ended"));
-            case "release" -> {
+            case LOST_EARLY, LOST_AT_DEADLINE -> lost(entry, stops);
+            case HELD_AFTER_DEADLINE ->
+                heldTooLong("still held " + describe(attempt) + " " + ms(entry.number(Field.EXCESS_NANOS))
+                        + " after the deadline that it had reported, without a confirmed renewal");
+            case HELD_AFTER_LOSS -> heldTooLong("held " + describe(attempt) + " again after the lease had ended");
+            case RELEASE -> {
                 held.remove(attempt);
                 releasing.put(attempt, at);
             }
-            case "released", "gone", "unreleased" -> {
-                Outcome outcome = w[0].equals("released")
-                        ? Outcome.DONE
-                        : w[0].equals("gone") ? Outcome.REFUSED : Outcome.UNKNOWN;
-                Long begun = releasing.remove(attempt);
-                ended(attempt, at);
-                add(attempt, Op.RELEASE, outcome, begun == null ? at : begun, at);
-            }
-            case "detach" -> {
+            case RELEASE_DONE -> released(entry, Outcome.DONE);
+            case RELEASE_REFUSED -> released(entry, Outcome.REFUSED);
+            case RELEASE_UNKNOWN -> released(entry, Outcome.UNKNOWN);
+            case DETACH -> {
                 ended(attempt, at);
                 detaching.put(attempt, at);
                 add(attempt, Op.LOST, Outcome.DONE, at, at);
             }
-            case "detached", "undetached" -> {
-                Long begun = detaching.remove(attempt);
-                boolean done = w[0].equals("detached");
-                Event event =
-                        event(attempt, Op.RENEW, done ? Outcome.DONE : Outcome.UNKNOWN, begun == null ? at : begun, at);
-                history.add(event.granted(token.getOrDefault(attempt, 0L), done ? event.invoked() : 0, length));
-            }
-            case "read" -> reading.put(attempt, at);
-            case "seen" -> read(attempt, Outcome.DONE, at, Long.parseLong(w[3]));
-            case "stale" -> read(attempt, Outcome.REFUSED, at, 0);
-            case "unread" -> read(attempt, Outcome.UNKNOWN, at, 0);
-            case "write" -> writing.put(attempt, w);
-            case "written" -> wrote(attempt, writing.remove(attempt), Outcome.DONE, at);
-            case "rejected" -> wrote(attempt, writing.remove(attempt), Outcome.REFUSED, at);
-            case "unwritten" -> wrote(attempt, writing.remove(attempt), Outcome.UNKNOWN, at);
-            default ->
-                throw new IllegalStateException("unexpected log entry from a client process: " + Arrays.toString(w));
+            case DETACH_DONE -> detached(entry, Outcome.DONE);
+            case DETACH_UNKNOWN -> detached(entry, Outcome.UNKNOWN);
+            case READ -> reading.put(attempt, at);
+            case READ_DONE -> resourceRead(entry, Outcome.DONE, entry.number(Field.VALUE));
+            case READ_REFUSED -> resourceRead(entry, Outcome.REFUSED, 0);
+            case READ_UNKNOWN -> resourceRead(entry, Outcome.UNKNOWN, 0);
+            case WRITE -> writing.put(attempt, entry);
+            case WRITE_DONE -> wrote(writing.remove(attempt), Outcome.DONE, at);
+            case WRITE_REFUSED -> wrote(writing.remove(attempt), Outcome.REFUSED, at);
+            case WRITE_UNKNOWN -> wrote(writing.remove(attempt), Outcome.UNKNOWN, at);
         }
+    }
+
+    private void refused(int attempt, long begun, long at) {
+        if (!heldLockSince(name.getOrDefault(attempt, ""), begun)) {
+            // The client API does not expose the holder's remaining time.
+            history.add(event(attempt, Op.ACQUIRE, Outcome.REFUSED, begun, at).value(-1));
+        }
+    }
+
+    /** A renewal between two samples, which may have been sent before the first. */
+    private Event renewal(LogEntry sample, Outcome outcome, long latest) {
+        long earliest = Math.max(
+                granted.getOrDefault(sample.attempt(), latest), sample.number(Field.PREVIOUS_SAMPLE) - callTimeout);
+        return event(sample.attempt(), Op.RENEW, outcome, Math.min(earliest, latest), latest);
+    }
+
+    private void lost(LogEntry entry, List<Span> stops) {
+        ended(entry.attempt(), entry.at());
+        if (entry.kind() == Kind.LOST_AT_DEADLINE) {
+            history.tried(Rule.R6_8);
+        }
+        add(entry.attempt(), Op.LOST, Outcome.DONE, entry.at(), entry.at());
+        // A renewal may have been in flight, and its response was never logged.
+        long sent = entry.at();
+        for (Span stop : stops) {
+            if (stop.until >= entry.number(Field.PREVIOUS_SAMPLE) && stop.from <= entry.at()) {
+                sent = Math.min(sent, stop.from + callTimeout);
+            }
+        }
+        history.add(renewal(entry, Outcome.UNKNOWN, sent));
+    }
+
+    private void heldTooLong(String what) {
+        history.broken(new Finding(Rule.R6_8, "client " + client + " " + what));
+    }
+
+    private String describe(int attempt) {
+        return "its lease #" + attempt + " (token " + token.getOrDefault(attempt, 0L) + ")";
+    }
+
+    private void released(LogEntry entry, Outcome outcome) {
+        ended(entry.attempt(), entry.at());
+        add(entry.attempt(), Op.RELEASE, outcome, begun(releasing, entry), entry.at());
+    }
+
+    private void detached(LogEntry entry, Outcome outcome) {
+        long begun = begun(detaching, entry);
+        history.add(event(entry.attempt(), Op.RENEW, outcome, begun, entry.at())
+                .granted(token.getOrDefault(entry.attempt(), 0L), outcome == Outcome.DONE ? begun : 0, length));
     }
 
     /**
@@ -237,41 +235,43 @@ final class ClientLog {
         lastHeld.put(name.getOrDefault(attempt, ""), at);
     }
 
-    private void grant(int attempt, long at, String[] w) {
-        token.put(attempt, Long.parseLong(w[3]));
-        granted.put(attempt, at);
-        held.add(attempt);
-    }
-
-    /** Derives the start of a lease from its reported deadline. */
-    private long since(String deadline) {
-        return Long.parseLong(deadline) - length + Event.margin(length);
-    }
-
-    private long requested(int attempt, long fallback) {
-        Long at = requested.remove(attempt);
-        return at == null ? fallback : at;
-    }
-
-    private void adopted(int attempt, String @Nullable [] begun, Outcome outcome, long at) {
-        if (begun != null) {
-            history.add(event(attempt, Op.ADOPT, outcome, Long.parseLong(begun[2]), at)
-                    .after(Integer.parseInt(begun[4])));
+    private void grant(LogEntry entry, @Nullable Event call) {
+        token.put(entry.attempt(), entry.number(Field.TOKEN));
+        granted.put(entry.attempt(), entry.at());
+        held.add(entry.attempt());
+        if (call != null) {
+            history.add(withLease(call, entry));
         }
     }
 
-    private void read(int attempt, Outcome outcome, long at, long value) {
-        Long begun = reading.remove(attempt);
-        history.add(event(attempt, Op.READ, outcome, begun == null ? at : begun, at)
-                .granted(token.getOrDefault(attempt, 0L), 0, 0)
+    /** Derives the start of the lease from its reported deadline. */
+    private Event withLease(Event call, LogEntry entry) {
+        long since = entry.number(Field.DEADLINE) - length + Event.margin(length);
+        return call.granted(entry.number(Field.TOKEN), since, length);
+    }
+
+    /** Ends the call in progress that has this outcome, and returns when it began. */
+    private static long begun(Map<Integer, Long> inProgress, LogEntry outcome) {
+        return Objects.requireNonNullElse(inProgress.remove(outcome.attempt()), outcome.at());
+    }
+
+    private Optional<Event> adoption(@Nullable LogEntry begun, Outcome outcome, long at) {
+        return Optional.ofNullable(begun)
+                .map(call -> event(call.attempt(), Op.ADOPT, outcome, call.at(), at)
+                        .after((int) call.number(Field.FORMER_ATTEMPT)));
+    }
+
+    private void resourceRead(LogEntry entry, Outcome outcome, long value) {
+        history.add(event(entry.attempt(), Op.READ, outcome, begun(reading, entry), entry.at())
+                .granted(token.getOrDefault(entry.attempt(), 0L), 0, 0)
                 .value(value));
     }
 
-    private void wrote(int attempt, String @Nullable [] begun, Outcome outcome, long at) {
+    private void wrote(@Nullable LogEntry begun, Outcome outcome, long at) {
         if (begun != null) {
-            history.add(event(attempt, Op.WRITE, outcome, Long.parseLong(begun[2]), at)
-                    .granted(Long.parseLong(begun[3]), Long.parseLong(begun[4]), 0)
-                    .value(Long.parseLong(begun[5])));
+            history.add(event(begun.attempt(), Op.WRITE, outcome, begun.at(), at)
+                    .granted(begun.number(Field.TOKEN), begun.number(Field.PREVIOUS_VALUE), 0)
+                    .value(begun.number(Field.VALUE)));
         }
     }
 

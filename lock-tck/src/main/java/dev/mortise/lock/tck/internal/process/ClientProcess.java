@@ -9,6 +9,8 @@ import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.internal.UriText;
 import dev.mortise.lock.tck.ProtectedResource;
 import dev.mortise.lock.tck.internal.process.LeaseSampler.Held;
+import dev.mortise.lock.tck.internal.process.LogEntry.Field;
+import dev.mortise.lock.tck.internal.process.LogEntry.Kind;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -239,7 +241,7 @@ public class ClientProcess {
             what = task.run();
         } catch (Throwable e) {
             e.printStackTrace();
-            log("failed", 0, System.nanoTime(), e.toString().replaceAll("\\s", "_"));
+            log(LogEntry.now(Kind.UNEXPECTED_EXCEPTION, 0).withError(e));
         } finally {
             running.decrementAndGet();
         }
@@ -262,30 +264,30 @@ public class ClientProcess {
     private @Nullable Held acquire(
             int attempt, String name, Duration patience, AtomicReference<@Nullable Exception> unanswered) {
         long requested = System.nanoTime();
-        log("acquire", attempt, requested, name);
+        log(new LogEntry(Kind.ACQUIRE, attempt, requested).with(Field.NAME, name));
         Optional<Lease> lease;
         try {
             lease = Objects.requireNonNull(client).lock(name).tryAcquire(patience);
             unanswered.set(null);
         } catch (LockStoreException | InterruptedException e) {
             unanswered.set(e);
-            log("unknown", attempt, System.nanoTime(), e.toString().replaceAll("\\s", "_"));
+            log(LogEntry.now(Kind.ACQUIRE_UNKNOWN, attempt).withError(e));
             return null;
         } catch (RuntimeException e) {
             unanswered.set(e);
-            log("failed", attempt, System.nanoTime(), e.toString().replaceAll("\\s", "_"));
+            log(LogEntry.now(Kind.UNEXPECTED_EXCEPTION, attempt).withError(e));
             return null;
         }
         if (lease.isEmpty()) {
             // A paused process also gets an empty result if the lock was granted but the lease has since expired.
-            log(sampler.wasPausedSince(requested) ? "unknown" : "refused", attempt, System.nanoTime(), "");
+            log(LogEntry.now(sampler.wasPausedSince(requested) ? Kind.ACQUIRE_UNKNOWN : Kind.ACQUIRE_REFUSED, attempt));
             return null;
         }
-        return granted(attempt, lease.get(), "granted");
+        return granted(attempt, lease.get(), Kind.ACQUIRE_DONE);
     }
 
-    private Held granted(int attempt, Lease lease, String what) {
-        Held held = sampler.add(attempt, lease, what);
+    private Held granted(int attempt, Lease lease, Kind kind) {
+        Held held = sampler.add(attempt, lease, kind);
         read(held);
         latest.put(lease.name(), held);
         return held;
@@ -322,33 +324,32 @@ public class ClientProcess {
     private String adopt(String[] words) {
         int attempt = Integer.parseInt(words[2]);
         String name = words[3];
-        log("adopt", attempt, System.nanoTime(), name + " " + words[4]);
+        log(LogEntry.now(Kind.ADOPT, attempt).with(Field.NAME, name).with(Field.FORMER_ATTEMPT, words[4]));
         try {
             Optional<Lease> lease = Objects.requireNonNull(client).lock(name).adopt(words[5]);
             if (lease.isPresent()) {
-                granted(attempt, lease.get(), "adopted");
+                granted(attempt, lease.get(), Kind.ADOPT_DONE);
             } else {
-                log("unheired", attempt, System.nanoTime(), "");
+                log(LogEntry.now(Kind.ADOPT_REFUSED, attempt));
             }
         } catch (LockStoreException e) {
-            log("unadopted", attempt, System.nanoTime(), "");
+            log(LogEntry.now(Kind.ADOPT_UNKNOWN, attempt));
         }
         return "";
     }
 
     private String read(Held held) {
         int attempt = held.attempt;
-        log("read", attempt, System.nanoTime(), String.valueOf(held.lease.token()));
+        log(LogEntry.now(Kind.READ, attempt));
         try {
             OptionalLong value = Objects.requireNonNull(resource).read(held.lease.name(), held.lease.token());
             log(
-                    value.isPresent() ? "seen" : "stale",
-                    attempt,
-                    System.nanoTime(),
-                    value.isPresent() ? String.valueOf(value.getAsLong()) : "");
+                    value.isPresent()
+                            ? LogEntry.now(Kind.READ_DONE, attempt).with(Field.VALUE, value.getAsLong())
+                            : LogEntry.now(Kind.READ_REFUSED, attempt));
             held.base = value.isPresent() ? Long.valueOf(value.getAsLong()) : held.base;
         } catch (Exception e) {
-            log("unread", attempt, System.nanoTime(), "");
+            log(LogEntry.now(Kind.READ_UNKNOWN, attempt));
         }
         return "";
     }
@@ -361,13 +362,16 @@ public class ClientProcess {
         int attempt = held.attempt;
         // The value is unique across all writes.
         long value = attempt * 1_000L + ++held.writes;
-        log("write", attempt, System.nanoTime(), held.lease.token() + " " + base + " " + value);
+        log(LogEntry.now(Kind.WRITE, attempt)
+                .with(Field.TOKEN, held.lease.token())
+                .with(Field.PREVIOUS_VALUE, base)
+                .with(Field.VALUE, value));
         try {
             boolean accepted = Objects.requireNonNull(resource).write(held.lease.name(), held.lease.token(), value);
-            log(accepted ? "written" : "rejected", attempt, System.nanoTime(), "");
+            log(LogEntry.now(accepted ? Kind.WRITE_DONE : Kind.WRITE_REFUSED, attempt));
             held.base = accepted ? Long.valueOf(value) : base;
         } catch (Exception e) {
-            log("unwritten", attempt, System.nanoTime(), "");
+            log(LogEntry.now(Kind.WRITE_UNKNOWN, attempt));
             // The resource's current value is unknown.
             held.base = null;
         }
@@ -379,16 +383,17 @@ public class ClientProcess {
         int attempt = held.attempt;
         synchronized (held) {
             held.ended = true;
-            log("release", attempt, System.nanoTime(), "");
+            log(LogEntry.now(Kind.RELEASE, attempt));
         }
         latest.remove(held.lease.name(), held);
         try {
             boolean live = held.lease.release();
             long now = System.nanoTime();
             // After the deadline, a result of false comes from the client and not from the store.
-            log(live ? "released" : now < held.end && !held.over ? "gone" : "unreleased", attempt, now, "");
+            Kind ifFalse = now < held.end && !held.over ? Kind.RELEASE_REFUSED : Kind.RELEASE_UNKNOWN;
+            log(new LogEntry(live ? Kind.RELEASE_DONE : ifFalse, attempt, now));
         } catch (LockStoreException e) {
-            log("unreleased", attempt, System.nanoTime(), "");
+            log(LogEntry.now(Kind.RELEASE_UNKNOWN, attempt));
         }
         return "";
     }
@@ -397,15 +402,15 @@ public class ClientProcess {
         int attempt = held.attempt;
         synchronized (held) {
             held.ended = true;
-            log("detach", attempt, System.nanoTime(), String.valueOf(held.lease.token()));
+            log(LogEntry.now(Kind.DETACH, attempt));
         }
         try {
             String ticket = held.lease.detach();
-            log("detached", attempt, System.nanoTime(), "");
+            log(LogEntry.now(Kind.DETACH_DONE, attempt));
             latest.remove(held.lease.name(), held);
             return attempt + " " + ticket;
         } catch (LockStoreException | LeaseLostException | IllegalStateException e) {
-            log("undetached", attempt, System.nanoTime(), "");
+            log(LogEntry.now(Kind.DETACH_UNKNOWN, attempt));
             return "";
         }
     }
@@ -428,8 +433,8 @@ public class ClientProcess {
         }
     }
 
-    private synchronized void log(String what, int attempt, long at, String more) {
-        String line = what + " " + attempt + " " + at + " " + more + "\n";
+    private synchronized void log(LogEntry entry) {
+        String line = entry.toLine();
         FileChannel channel = file;
         try {
             if (channel != null) {

@@ -2,10 +2,13 @@ package dev.mortise.lock.tck.internal.process;
 
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockEvent;
+import dev.mortise.lock.tck.internal.process.LogEntry.Field;
+import dev.mortise.lock.tck.internal.process.LogEntry.Kind;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
@@ -20,13 +23,9 @@ final class LeaseSampler {
     private final Queue<Held> watched = new ConcurrentLinkedQueue<>();
     private final long leaseNanos;
     private final Predicate<Lease> isHeld;
-    private final Log log;
+    private final Consumer<LogEntry> log;
     private volatile long lastSample = System.nanoTime();
     private volatile long lastPause = lastSample - TimeUnit.DAYS.toNanos(1);
-
-    interface Log {
-        void write(String what, int attempt, long at, String more);
-    }
 
     /** A lease, from its grant until it is released. */
     static final class Held {
@@ -58,14 +57,14 @@ final class LeaseSampler {
         }
     }
 
-    LeaseSampler(long leaseNanos, Predicate<Lease> isHeld, Log log) {
+    LeaseSampler(long leaseNanos, Predicate<Lease> isHeld, Consumer<LogEntry> log) {
         this.leaseNanos = leaseNanos;
         this.isHeld = isHeld;
         this.log = log;
     }
 
-    /** Logs a grant under this word, and samples its lease from now on. */
-    Held add(int attempt, Lease lease, String what) {
+    /** Logs a grant of this kind, and samples its lease from now on. */
+    Held add(int attempt, Lease lease, Kind kind) {
         Held held = new Held(attempt, lease);
         long before = System.nanoTime();
         long remaining = lease.remaining().toNanos();
@@ -73,7 +72,9 @@ final class LeaseSampler {
         held.end = before + remaining;
         held.latestEnd = after + remaining;
         held.seen = before;
-        log.write(what, attempt, after, lease.token() + " " + held.end);
+        log.accept(new LogEntry(kind, attempt, after)
+                .with(Field.TOKEN, lease.token())
+                .with(Field.DEADLINE, held.end));
         watched.add(held);
         return held;
     }
@@ -109,7 +110,7 @@ final class LeaseSampler {
                 if (event.kind() == LockEvent.Kind.RENEWED) {
                     held.renewals.incrementAndGet();
                 } else {
-                    log.write("uncertain", held.attempt, System.nanoTime(), "");
+                    log.accept(LogEntry.now(Kind.RENEWAL_UNKNOWN, held.attempt));
                 }
             }
         }
@@ -144,17 +145,14 @@ final class LeaseSampler {
             if (!reportedHeld) {
                 if (!held.over) {
                     held.over = true;
-                    log.write(
-                            "over",
-                            held.attempt,
-                            before,
-                            held.seen + (before >= held.latestEnd ? " deadline" : " before"));
+                    Kind kind = before >= held.latestEnd ? Kind.LOST_AT_DEADLINE : Kind.LOST_EARLY;
+                    log.accept(new LogEntry(kind, held.attempt, before).with(Field.PREVIOUS_SAMPLE, held.seen));
                 }
                 return;
             }
             if (held.over && held.latestEnd != Long.MAX_VALUE) {
                 held.latestEnd = Long.MAX_VALUE;
-                log.write("again", held.attempt, before, "");
+                log.accept(new LogEntry(Kind.HELD_AFTER_LOSS, held.attempt, before));
             } else if (before >= held.latestEnd && renewals == held.seenRenewals) {
                 // This is a violation unless a renewal arrived in time, which the listener may report a little later.
                 held.late = before;
@@ -163,7 +161,10 @@ final class LeaseSampler {
             }
             if (remaining > 0 && before + remaining > held.end + 1_000_000) {
                 held.end = before + remaining;
-                log.write("held", held.attempt, after, held.seen + " " + held.lease.token() + " " + held.end);
+                log.accept(new LogEntry(Kind.RENEWED, held.attempt, after)
+                        .with(Field.PREVIOUS_SAMPLE, held.seen)
+                        .with(Field.TOKEN, held.lease.token())
+                        .with(Field.DEADLINE, held.end));
                 held.latestEnd = Math.max(held.latestEnd, after + remaining);
             }
             if (held.late == 0) {
@@ -179,7 +180,8 @@ final class LeaseSampler {
             held.late = 0;
             held.seenRenewals = renewals;
         } else if (++held.lateSamples > MAX_LATE_SAMPLES) {
-            log.write("late", held.attempt, held.late, String.valueOf(held.lateBy));
+            log.accept(new LogEntry(Kind.HELD_AFTER_DEADLINE, held.attempt, held.late)
+                    .with(Field.EXCESS_NANOS, held.lateBy));
             held.late = 0;
             held.over = true;
             held.latestEnd = Long.MAX_VALUE;
