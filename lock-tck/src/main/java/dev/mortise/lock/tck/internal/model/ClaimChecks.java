@@ -12,6 +12,7 @@ import java.util.Locale;
 import java.util.Objects;
 import java.util.Set;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /** Reconstructs each claim from the events in order, and checks each response against the state of its claim. */
 final class ClaimChecks {
@@ -99,9 +100,7 @@ final class ClaimChecks {
     }
 
     private void acquired(Event e) {
-        ClaimState claim = new ClaimState(e);
-        context.claims.put(e.attempt(), claim);
-        context.byName.computeIfAbsent(e.name(), n -> new ArrayList<>()).add(claim);
+        ClaimState claim = addClaim(e);
         switch (e.outcome()) {
             case DONE -> grant(claim, e);
             case REFUSED -> {
@@ -114,6 +113,13 @@ final class ClaimChecks {
                 claim.unanswered = true;
             }
         }
+    }
+
+    private ClaimState addClaim(Event e) {
+        ClaimState claim = new ClaimState(e);
+        context.claims.put(e.attempt(), claim);
+        context.byName.computeIfAbsent(e.name(), n -> new ArrayList<>()).add(claim);
+        return claim;
     }
 
     private void grant(ClaimState claim, Event e) {
@@ -163,46 +169,56 @@ final class ClaimChecks {
 
     private void acquiredAgain(Event e) {
         ClaimState claim = context.claims.get(e.attempt());
-        if (claim == null && e.outcome() == Outcome.DONE) {
-            acquired(e); // The earlier attempt had ended, so the repeated acquire made a new claim.
-            return;
-        }
-        // A second token is recorded as an attempt of its own, and ends this one.
-        boolean replaced = claim != null && claim.granted && e.outcome() == Outcome.DONE && e.token() != claim.token;
-        if (claim != null && !replaced && claim.unanswered && (!claim.granted || claim.end == End.UNKNOWN)) {
-            context.tried(Rule.R1_5);
+        if (claim == null) {
             if (e.outcome() == Outcome.DONE) {
-                long possible = claim.possibleEnd;
-                grant(claim, e);
-                claim.possibleEnd = Math.max(possible, claim.possibleEnd);
-            } else if (e.outcome() == Outcome.UNKNOWN) {
-                claim.mayHaveRestarted(latestEnd(e));
+                acquired(e); // The earlier attempt had ended, so the repeated acquire made a new claim.
             }
-            return;
+        } else if (!hasSecondToken(claim, e) && claim.unanswered && (!claim.granted || claim.end == End.UNKNOWN)) {
+            context.tried(Rule.R1_5);
+            applyRetry(claim, e);
+        } else if (claim.granted) {
+            checkRepeat(claim, e);
+            applyRepeat(claim, e);
         }
-        if (claim == null || !claim.granted) {
-            return;
+    }
+
+    /** A second token is recorded as an attempt of its own, and ends this one. */
+    private static boolean hasSecondToken(ClaimState claim, Event e) {
+        return claim.granted && e.outcome() == Outcome.DONE && e.token() != claim.token;
+    }
+
+    /** The earlier acquire got no response. */
+    private void applyRetry(ClaimState claim, Event e) {
+        if (e.outcome() == Outcome.DONE) {
+            long possible = claim.possibleEnd;
+            grant(claim, e);
+            claim.possibleEnd = Math.max(possible, claim.possibleEnd);
+        } else if (e.outcome() == Outcome.UNKNOWN) {
+            claim.mayHaveRestarted(latestEnd(e));
         }
-        boolean live = e.returned() < claim.claimEnd;
-        if (live && claim.endedAt == Long.MAX_VALUE) {
+    }
+
+    private void checkRepeat(ClaimState claim, Event e) {
+        if (claim.isLiveDuring(e)) {
             context.tried(Rule.R1_5);
         }
-        if (e.outcome() == Outcome.DONE && e.token() == claim.token) {
-            extend(claim, e);
+        boolean reliedOn = e.returned() < claim.claimEnd;
+        if (reliedOn && hasSecondToken(claim, e)) {
+            context.report(Rule.R1_5, claim + " repeated its acquire while live and got token " + e.token());
+        } else if (reliedOn && e.outcome() == Outcome.REFUSED) {
+            context.report(Rule.R1_5, claim + " repeated its acquire while live and was refused");
+        }
+    }
+
+    private void applyRepeat(ClaimState claim, Event e) {
+        if (hasSecondToken(claim, e) || e.outcome() == Outcome.REFUSED) {
+            claim.endsBy(End.ENDED, e.invoked(), e.returned());
         } else if (e.outcome() == Outcome.DONE) {
-            if (live) {
-                context.report(Rule.R1_5, claim + " repeated its acquire while live and got token " + e.token());
-            }
-            claim.endsBy(End.ENDED, e.invoked(), e.returned());
-        } else if (e.outcome() == Outcome.REFUSED) {
-            if (live) {
-                context.report(Rule.R1_5, claim + " repeated its acquire while live and was refused");
-            }
-            claim.endsBy(End.ENDED, e.invoked(), e.returned());
-        } else if (!live || claim.endedAt != Long.MAX_VALUE) {
-            claim.mayHaveRestarted(latestEnd(e));
-        } else {
+            extend(claim, e);
+        } else if (claim.isLiveDuring(e)) {
             claim.possibleEnd = Math.max(claim.possibleEnd, latestEnd(e));
+        } else {
+            claim.mayHaveRestarted(latestEnd(e));
         }
     }
 
@@ -211,7 +227,7 @@ final class ClaimChecks {
         if (claim == null || !claim.granted) {
             return;
         }
-        boolean live = claim.endedAt == Long.MAX_VALUE && e.returned() < claim.claimEnd;
+        boolean live = claim.isLiveDuring(e);
         if (live) {
             context.tried(Rule.R3_2, Rule.R3_7, Rule.R5_4);
             if (e.batch() > 1) {
@@ -285,44 +301,48 @@ final class ClaimChecks {
 
     private void released(Event e) {
         ClaimState claim = context.claims.get(e.attempt());
-        if (claim == null) {
-            return;
+        if (claim != null) {
+            checkRelease(claim, e);
+            applyRelease(claim, e);
         }
-        boolean over = claim.endedAt <= e.invoked() || claim.possibleEnd < e.invoked() || claim.end == End.REFUSED;
-        if (over) {
-            context.tried(claim.end == End.ADOPTED ? Rule.R7_4 : Rule.R2_5);
-            if (mayHaveHolder(e)) {
-                context.tried(Rule.R2_1);
+    }
+
+    private void checkRelease(ClaimState claim, Event e) {
+        if (claim.wasOverBefore(e) || claim.end == End.REFUSED) {
+            checkLateRelease(claim, e);
+        } else if (context.endedMeanwhile(claim, e)) {
+            context.countHeldUpRequest(claim, e);
+        }
+        if (claim.granted && claim.isLiveDuring(e)) {
+            context.tried(Rule.R3_2, Rule.R2_4);
+            if (e.outcome() == Outcome.REFUSED) {
+                String early = ms(claim.claimEnd - e.returned());
+                exclusion.reportEarlyEnd(
+                        claim, e, "a release returned false " + early + " before the deadline of " + claim);
             }
         }
-        if (e.outcome() == Outcome.DONE && over) {
+    }
+
+    private void checkLateRelease(ClaimState claim, Event e) {
+        context.tried(claim.end == End.ADOPTED ? Rule.R7_4 : Rule.R2_5);
+        if (mayHaveHolder(e)) {
+            context.tried(Rule.R2_1);
+        }
+        if (e.outcome() == Outcome.DONE) {
             context.report(
                     claim.end == End.ADOPTED ? Rule.R7_4 : mayHaveHolder(e) ? Rule.R2_1 : Rule.R2_5,
                     "a release of " + claim + " returned true, although the claim had already ended"
                             + (claim.end == End.REFUSED ? ": its acquire was refused" : ""));
         }
-        if (!over && context.endedMeanwhile(claim, e)) {
-            context.countHeldUpRequest(claim, e);
-        }
-        boolean live = claim.granted && claim.endedAt == Long.MAX_VALUE && e.returned() < claim.claimEnd;
-        if (live) {
-            context.tried(Rule.R3_2, Rule.R2_4);
-            if (e.outcome() == Outcome.REFUSED) {
-                exclusion.reportEarlyEnd(
-                        claim,
-                        e,
-                        "a release returned false " + ms(claim.claimEnd - e.returned()) + " before the deadline of "
-                                + claim);
-            }
-        }
+    }
+
+    private static void applyRelease(ClaimState claim, Event e) {
         if (e.outcome() == Outcome.UNKNOWN) {
             claim.claimEnd = Math.min(claim.claimEnd, e.invoked());
+        } else if (claim.end == End.LEASE || claim.end == End.UNKNOWN) {
+            claim.endsBy(End.RELEASED, e.invoked(), e.returned());
         } else {
-            if (claim.end == End.LEASE || claim.end == End.UNKNOWN) {
-                claim.endsBy(End.RELEASED, e.invoked(), e.returned());
-            } else {
-                claim.possibleEnd = Math.min(claim.possibleEnd, e.returned());
-            }
+            claim.possibleEnd = Math.min(claim.possibleEnd, e.returned());
         }
     }
 
@@ -355,57 +375,68 @@ final class ClaimChecks {
             adoptedAgain(known, e);
             return;
         }
-        boolean live = former.endedAt == Long.MAX_VALUE && e.returned() < former.claimEnd;
         // After a lost response, the heir may have taken over with its first request.
         Event earliest = known != null && known.end == End.UNKNOWN ? known.first : e;
-        boolean over = former.endedAt <= earliest.invoked() || former.possibleEnd < earliest.invoked();
-        boolean endedMeanwhile = !over && context.endedMeanwhile(former, earliest);
-        ClaimState heir = known != null ? known : new ClaimState(e);
-        if (known == null) {
-            context.claims.put(e.attempt(), heir);
-            context.byName.computeIfAbsent(e.name(), n -> new ArrayList<>()).add(heir);
-        }
         // The heir may have taken over and expired during the call, which some backends report as empty.
-        boolean outlasted =
-                !over && !endedMeanwhile && e.returned() - e.invoked() > e.leaseNanos() && !isRenewedAfter(e);
-        switch (e.outcome() == Outcome.REFUSED && outlasted ? Outcome.UNKNOWN : e.outcome()) {
+        boolean outlasted = !former.wasOverBefore(earliest)
+                && !context.endedMeanwhile(former, earliest)
+                && e.returned() - e.invoked() > e.leaseNanos()
+                && !isRenewedAfter(e);
+        Outcome outcome = e.outcome() == Outcome.REFUSED && outlasted ? Outcome.UNKNOWN : e.outcome();
+        ClaimState heir = known != null ? known : addClaim(e);
+        if (outcome == Outcome.DONE) {
+            checkAdoption(former, heir, earliest, e);
+        } else if (outcome == Outcome.REFUSED) {
+            checkRefusedAdoption(former, known, earliest, e);
+        }
+        applyAdoption(former, heir, outcome, e);
+    }
+
+    private void checkAdoption(ClaimState former, ClaimState heir, Event earliest, Event e) {
+        if (!former.wasOverBefore(earliest)) {
+            if (context.endedMeanwhile(former, earliest)) {
+                context.countHeldUpRequest(former, e);
+            }
+            context.tried(Rule.R7_1);
+            if (e.token() <= former.token) {
+                context.report(Rule.R7_1, "the heir of " + former + " got token " + e.token());
+            }
+        } else if (former.end == End.ADOPTED) {
+            context.tried(Rule.R7_3);
+            context.report(Rule.R7_3, "a second heir, " + heir + ", adopted " + former);
+        } else {
+            context.tried(Rule.R7_5);
+            context.report(Rule.R7_5, "an heir adopted " + former + ", which had already ended");
+        }
+    }
+
+    private void checkRefusedAdoption(ClaimState former, @Nullable ClaimState retried, Event earliest, Event e) {
+        if (former.isLiveDuring(e)) {
+            context.tried(Rule.R7_1);
+            context.report(Rule.R7_1, "adopt of " + former + " returned empty while the claim was live");
+        } else if (former.wasOverBefore(earliest)) {
+            context.tried(former.end == End.ADOPTED ? Rule.R7_3 : Rule.R7_5);
+        } else if (context.endedMeanwhile(former, earliest)) {
+            context.countHeldUpRequest(former, e);
+        }
+        if (retried != null && e.returned() < retried.firstDeadline && isUndisturbedRetry(retried.first, e)) {
+            context.report(Rule.R7_9, "an adopt that was retried after a lost response returned empty");
+        }
+    }
+
+    private void applyAdoption(ClaimState former, ClaimState heir, Outcome outcome, Event e) {
+        switch (outcome) {
             case DONE -> {
-                if (former.end == End.ADOPTED && over) {
-                    context.tried(Rule.R7_3);
-                    context.report(Rule.R7_3, "a second heir, " + heir + ", adopted " + former);
-                } else if (over) {
-                    context.tried(Rule.R7_5);
-                    context.report(Rule.R7_5, "an heir adopted " + former + ", which had already ended");
-                } else {
-                    if (endedMeanwhile) {
-                        context.countHeldUpRequest(former, e);
-                    }
-                    context.tried(Rule.R7_1);
-                    if (e.token() <= former.token) {
-                        context.report(Rule.R7_1, "the heir of " + former + " got token " + e.token());
-                    }
-                }
                 grant(heir, e);
                 former.endedAt = Long.MAX_VALUE;
                 former.endsBy(End.ADOPTED, e.invoked(), e.returned());
             }
             case REFUSED -> {
-                if (live) {
-                    context.tried(Rule.R7_1);
-                    context.report(Rule.R7_1, "adopt of " + former + " returned empty while the claim was live");
-                } else if (over) {
-                    context.tried(former.end == End.ADOPTED ? Rule.R7_3 : Rule.R7_5);
-                } else if (endedMeanwhile) {
-                    context.countHeldUpRequest(former, e);
-                }
-                if (known != null && e.returned() < known.firstDeadline && isUndisturbedRetry(known.first, e)) {
-                    context.report(Rule.R7_9, "an adopt that was retried after a lost response returned empty");
-                }
                 heir.end = End.REFUSED;
                 heir.possibleEnd = e.returned();
             }
             case UNKNOWN -> {
-                if (live) {
+                if (former.isLiveDuring(e)) {
                     // Until then, either the former claim or the heir's is live.
                     heir.firstDeadline =
                             Math.min(former.claimEnd, e.invoked() + e.leaseNanos() - Event.margin(e.leaseNanos()));
@@ -434,7 +465,7 @@ final class ClaimChecks {
     }
 
     private void adoptedAgain(ClaimState heir, Event e) {
-        boolean live = heir.endedAt == Long.MAX_VALUE && e.returned() < heir.claimEnd;
+        boolean live = heir.isLiveDuring(e);
         if (live) {
             context.tried(Rule.R7_2);
         }

@@ -48,6 +48,16 @@ final class ClaimState {
         return granted && endedAt != Long.MAX_VALUE && endedAt > time ? End.LEASE : end;
     }
 
+    /** Whether the holder relied on the claim until this call returned. */
+    boolean isLiveDuring(Event call) {
+        return endedAt == Long.MAX_VALUE && call.returned() < claimEnd;
+    }
+
+    /** Whether the claim had certainly ended when this call began. */
+    boolean wasOverBefore(Event call) {
+        return endedAt <= call.invoked() || possibleEnd < call.invoked();
+    }
+
     boolean wasReliedOn() {
         return granted && claimStart < claimEnd;
     }
