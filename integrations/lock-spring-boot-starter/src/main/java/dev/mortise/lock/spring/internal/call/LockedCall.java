@@ -21,7 +21,6 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.function.Consumer;
-import java.util.stream.Stream;
 import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
 import org.springframework.aop.ProxyMethodInvocation;
@@ -35,27 +34,13 @@ import org.springframework.util.ReflectionUtils;
 final class LockedCall {
     private static final String ATTRIBUTE = LockedCall.class.getName();
 
-    private enum Phase {
-        WAITING,
-        STARTED,
-        /** The body of a recipe has returned, so that the recipe records it. */
-        RETURNED
-    }
-
-    /** The method's own transaction, if its success is recorded. A retry under the lock begins another. */
-    private enum Commit {
-        NO_TRANSACTION,
-        MISSING,
-        /** An attempt has committed, which a later one cannot undo. */
-        DONE
-    }
-
     private final LockInterceptor.Parts beans;
     private final LockClient client;
     private final LockedMethod method;
     private final ProxyMethodInvocation call;
     private final List<String> names;
     private final CallObservation observation;
+    private final CallProgress progress;
     private final Transactions.Snapshot outer = Transactions.Snapshot.take();
     private final List<Lease> enclosing = CallFrame.allLeases();
     /** Whether an outer retry has begun this run before. It has then marked the interval, and must not be skipped. */
@@ -65,18 +50,6 @@ final class LockedCall {
     private List<Lease> leases = List.of();
     private List<ResourceHolderSupport> resources = outer.resources();
     private boolean joinsOuterTransaction = outer.isOpen();
-    private Phase phase = Phase.WAITING;
-    private Commit commit = Commit.NO_TRANSACTION;
-    /** The stage of a future reads it on another thread. */
-    private volatile boolean committedBehindFence;
-
-    /** Whether a job or an event's handler has returned, and its transaction, if it can write, has committed. */
-    private boolean succeeded;
-
-    /** An outer retry gets this loss again, because it would otherwise repeat finished work. */
-    private @Nullable LeaseLostException lossAfterSuccess;
-
-    private @Nullable Throwable failureAfterCommit;
     private @Nullable Object result;
 
     LockedCall(LockInterceptor.Parts beans, LockClient client, LockedMethod method, ProxyMethodInvocation call) {
@@ -89,8 +62,8 @@ final class LockedCall {
         LockedCall earlier = of(call);
         resumesJob = method.kind() == Kind.AT_MOST_EVERY
                 && earlier != null
-                && (earlier.phase != Phase.WAITING || earlier.resumesJob);
-        lossAfterSuccess = earlier == null ? null : earlier.lossAfterSuccess;
+                && (earlier.progress.hasStarted() || earlier.resumesJob);
+        progress = new CallProgress(earlier == null ? null : earlier.progress);
         call.setUserAttribute(ATTRIBUTE, this);
         fenceDeadline = System.nanoTime() + Nanos.of(method.patience());
     }
@@ -105,9 +78,7 @@ final class LockedCall {
         Consumer<CompletableFuture<?>> end = beans.calls().beginCall();
         CompletableFuture<?> work = CompletableFuture.completedFuture(null);
         try {
-            if (lossAfterSuccess != null) {
-                throw lossAfterSuccess;
-            }
+            progress.throwRememberedLoss();
             if (method.isFenced()) {
                 beans.fences().prepare(method);
             }
@@ -125,10 +96,10 @@ final class LockedCall {
             work = runUnder(locks.get());
             return result;
         } catch (Throwable e) {
-            rememberLoss(e);
+            progress.rememberLoss(e);
             observation.failed(e);
             if (e instanceof InterruptedException
-                    && phase == Phase.WAITING
+                    && !progress.hasStarted()
                     && !ReflectionUtils.declaresException(call.getMethod(), InterruptedException.class)) {
                 Thread.currentThread().interrupt();
                 throw new CannotAcquireLockException(method + ": interrupted while waiting for the lock", e);
@@ -144,43 +115,13 @@ final class LockedCall {
         }
     }
 
-    /** The loss is a suppressed exception if a callback has thrown after the commit. */
-    private void rememberLoss(Throwable failure) {
-        if (succeeded) {
-            lossIn(failure).ifPresent(loss -> lossAfterSuccess = loss);
-        }
-    }
-
-    private static Optional<LeaseLostException> lossIn(Throwable failure) {
-        return Stream.concat(Stream.of(failure), Stream.of(failure.getSuppressed()))
-                .filter(LeaseLostException.class::isInstance)
-                .map(LeaseLostException.class::cast)
-                .findFirst();
-    }
-
     /** Keeps a recipe from recording a success. */
     private static final class NotDone extends Exception {
         private static final long serialVersionUID = 1;
     }
 
     private @Nullable Object runRecipe() throws Throwable {
-        LockBody<Exception> body = lease -> {
-            try {
-                proceed(CallLocks.borrowing(lease));
-            } catch (Exception | Error e) {
-                if (commit != Commit.DONE) {
-                    throw e;
-                }
-                failureAfterCommit = e;
-            } catch (Throwable e) {
-                throw new UndeclaredThrowableException(e);
-            }
-            // A fallback inside the lock can return although the method has not.
-            if (commit == Commit.MISSING || (method.kind().recordsSuccess() && !succeeded)) {
-                throw new NotDone();
-            }
-            phase = Phase.RETURNED;
-        };
+        LockBody<Exception> body = this::runAsBody;
         String name = names.get(0);
         Outcome outcome = Outcome.RAN;
         try {
@@ -199,22 +140,31 @@ final class LockedCall {
                             .atMostEvery(method.interval(), Duration.ZERO, body);
             };
         } catch (NotDone e) {
-            // Unless a transaction has rolled it back, work may have run without the lock.
-            Optional<LeaseLostException> lost = lossIn(e);
-            if (lost.isPresent() && commit != Commit.MISSING) {
-                throw lost.get();
-            }
+            progress.throwLossOfUncountedWork(e);
             return result;
         } catch (LeaseLostException e) {
-            rememberLoss(e);
-            if (phase != Phase.RETURNED || !committedBehindFence) {
+            progress.rememberLoss(e);
+            if (!progress.hasBodyCounted() || !progress.isLossHarmless()) {
                 throw e;
             }
         }
-        if (failureAfterCommit != null) {
-            throw failureAfterCommit;
-        }
+        progress.throwDeferredFailure();
         return outcome == Outcome.RAN ? result : skip(outcome);
+    }
+
+    private void runAsBody(Lease lease) throws Exception {
+        try {
+            proceed(CallLocks.borrowing(lease));
+        } catch (Exception | Error e) {
+            if (!progress.defer(e)) {
+                throw e;
+            }
+        } catch (Throwable e) {
+            throw new UndeclaredThrowableException(e);
+        }
+        if (!progress.finishBody(method.kind().recordsSuccess())) {
+            throw new NotDone();
+        }
     }
 
     private @Nullable Object skip(Outcome outcome) {
@@ -241,7 +191,7 @@ final class LockedCall {
             throw e;
         }
         Runnable ensureHeld = () -> {
-            if (!committedBehindFence) {
+            if (!progress.isLossHarmless()) {
                 locks.ensureHeld();
             }
         };
@@ -259,13 +209,12 @@ final class LockedCall {
         return CompletableFuture.completedFuture(null);
     }
 
-    /** The fence orders a commit before every newer holder's work, so a later loss must not make the caller repeat it. */
     private Optional<LeaseLostException> release(CallLocks locks) {
-        return locks.done().filter(lost -> !committedBehindFence);
+        return locks.done().filter(lost -> !progress.isLossHarmless());
     }
 
     private void proceed(CallLocks locks) throws Throwable {
-        phase = Phase.STARTED;
+        progress.start();
         leases = locks.leases();
         // Lets asLock() and the LockRegistry re-enter a lock that was taken as a lease.
         List<ThreadLock> views = new ArrayList<>();
@@ -298,9 +247,9 @@ final class LockedCall {
         if (method.isJob() || method.kind() == Kind.ONCE) {
             if (Transactions.Snapshot.take().isOpen()
                     && !TransactionSynchronizationManager.isCurrentTransactionReadOnly()) {
-                Transactions.afterCommit(() -> succeeded = true);
+                Transactions.afterCommit(progress::succeeded);
             } else {
-                succeeded = true;
+                progress.succeeded();
             }
         }
         return value;
@@ -310,12 +259,10 @@ final class LockedCall {
         if (!method.kind().recordsSuccess() || !Transactions.Snapshot.take().isOpen()) {
             return inner.proceed();
         }
-        if (commit != Commit.DONE) {
-            commit = Commit.MISSING;
-        }
+        progress.transactionBegan();
         try {
             Object value = inner.proceed();
-            Transactions.afterCommit(() -> commit = Commit.DONE);
+            Transactions.afterCommit(progress::committed);
             return value;
         } catch (Throwable e) {
             // The work does not count as done, so it must not stay. Spring would commit after a checked exception.
@@ -338,7 +285,7 @@ final class LockedCall {
         }
         if (method.isFenced()) {
             beans.fences().check(method, leases, Duration.ofNanos(fenceDeadline - System.nanoTime()));
-            Transactions.afterCommit(() -> committedBehindFence = true);
+            Transactions.afterCommit(progress::committedBehindFence);
         }
         // After the fence, because a paused holder can commit until then.
         if (!enclosing.containsAll(leases)) {

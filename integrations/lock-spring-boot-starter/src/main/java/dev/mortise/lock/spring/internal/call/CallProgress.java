@@ -1,0 +1,128 @@
+package dev.mortise.lock.spring.internal.call;
+
+import dev.mortise.lock.LeaseLostException;
+import java.util.Optional;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/** How far a {@link LockedCall} has come, which decides whether it counts as done, and what its caller hears of a loss. */
+final class CallProgress {
+    private enum Phase {
+        WAITING,
+        STARTED,
+        /** The body of a recipe has returned, so that the recipe records it. */
+        RETURNED
+    }
+
+    /** The method's own transaction, if its success is recorded. A retry under the lock begins another. */
+    private enum Commit {
+        NO_TRANSACTION,
+        MISSING,
+        /** An attempt has committed, which a later one cannot undo. */
+        DONE
+    }
+
+    private Phase phase = Phase.WAITING;
+    private Commit commit = Commit.NO_TRANSACTION;
+    /** The stage of a future reads it on another thread. */
+    private volatile boolean committedBehindFence;
+
+    /** Whether a job or an event's handler has returned, and its transaction, if it can write, has committed. */
+    private boolean succeeded;
+
+    /** An outer retry gets this loss again, because it would otherwise repeat finished work. */
+    private @Nullable LeaseLostException lossAfterSuccess;
+
+    private @Nullable Throwable failureAfterCommit;
+
+    /** {@code earlier} is the attempt that an outer retry repeats. */
+    CallProgress(@Nullable CallProgress earlier) {
+        lossAfterSuccess = earlier == null ? null : earlier.lossAfterSuccess;
+    }
+
+    void start() {
+        phase = Phase.STARTED;
+    }
+
+    boolean hasStarted() {
+        return phase != Phase.WAITING;
+    }
+
+    void transactionBegan() {
+        if (commit != Commit.DONE) {
+            commit = Commit.MISSING;
+        }
+    }
+
+    void committed() {
+        commit = Commit.DONE;
+    }
+
+    void committedBehindFence() {
+        committedBehindFence = true;
+    }
+
+    void succeeded() {
+        succeeded = true;
+    }
+
+    /** Ends a recipe's body, and returns whether it counts. A fallback can return although the method has not. */
+    boolean finishBody(boolean needsSuccess) {
+        boolean counts = commit != Commit.MISSING && (succeeded || !needsSuccess);
+        if (counts) {
+            phase = Phase.RETURNED;
+        }
+        return counts;
+    }
+
+    /** Keeps a failure after the commit until the recipe has recorded the success. Returns false for any other. */
+    boolean defer(Throwable failure) {
+        if (commit == Commit.DONE) {
+            failureAfterCommit = failure;
+        }
+        return commit == Commit.DONE;
+    }
+
+    void throwDeferredFailure() throws Throwable {
+        if (failureAfterCommit != null) {
+            throw failureAfterCommit;
+        }
+    }
+
+    /** The fence orders a commit before every newer holder's work, so a later loss must not make the caller repeat it. */
+    boolean isLossHarmless() {
+        return committedBehindFence;
+    }
+
+    boolean hasBodyCounted() {
+        return phase == Phase.RETURNED;
+    }
+
+    /** Unless a transaction has rolled it back, work that does not count may have run without the lock. */
+    void throwLossOfUncountedWork(Throwable failure) {
+        Optional<LeaseLostException> lost = lossIn(failure);
+        if (lost.isPresent() && commit != Commit.MISSING) {
+            throw lost.get();
+        }
+    }
+
+    void throwRememberedLoss() {
+        if (lossAfterSuccess != null) {
+            throw lossAfterSuccess;
+        }
+    }
+
+    /** The loss is a suppressed exception if a callback has thrown after the commit. */
+    void rememberLoss(Throwable failure) {
+        if (succeeded) {
+            lossIn(failure).ifPresent(loss -> lossAfterSuccess = loss);
+        }
+    }
+
+    private static Optional<LeaseLostException> lossIn(Throwable failure) {
+        return Stream.concat(Stream.of(failure), Stream.of(failure.getSuppressed()))
+                .filter(LeaseLostException.class::isInstance)
+                .map(LeaseLostException.class::cast)
+                .findFirst();
+    }
+}
