@@ -45,6 +45,25 @@ final class StaleEntities {
             return;
         }
         List<CachedEntity> all = new ArrayList<>();
+        boolean unsaved = collect(session, all);
+        if (!all.isEmpty() && !session.doReturningWork(connection -> send(connection, "MySQL", "SELECT 1"))) {
+            StaleReads.warn(method, "the connection takes no query, as while it streams a result");
+            return;
+        }
+        List<CachedEntity> changed = compare(method, session, mode, all);
+        if (changed.isEmpty()) {
+            return;
+        }
+        refuseConflicts(method, mode, changed);
+        boolean reachesLob = changed.stream().anyMatch(entity -> entity.hasUnreadableLob && entity.prefersReload());
+        boolean mayReload = !joins && !unsaved && !reachesLob && all.stream().allMatch(CachedEntity::survivesReload);
+        boolean mayReloadVersions = mayReload && all.size() <= MOST_WITH_VERSIONS;
+        apply(method, holder, mode, changed, mayReload, mayReloadVersions);
+        all.forEach(entity -> entity.watchReplacedValues(holder));
+    }
+
+    /** Adds the entities that have a row to {@code all}, and returns whether there are others. */
+    private static boolean collect(SessionImplementor session, List<CachedEntity> all) {
         boolean unsaved = false;
         for (Map.Entry<Object, EntityEntry> each :
                 session.getPersistenceContext().reentrantSafeEntityEntries()) {
@@ -56,10 +75,12 @@ final class StaleEntities {
                 unsaved = true;
             }
         }
-        if (!all.isEmpty() && !session.doReturningWork(connection -> send(connection, "MySQL", "SELECT 1"))) {
-            StaleReads.warn(method, "the connection takes no query, as while it streams a result");
-            return;
-        }
+        return unsaved;
+    }
+
+    /** Returns the entities that differ from their rows. */
+    private static List<CachedEntity> compare(
+            LockedMethod method, SessionImplementor session, StaleMode mode, List<CachedEntity> all) {
         all.stream().collect(Collectors.groupingBy(each -> each.persister)).forEach((type, entities) -> {
             if (hasTable(session, entities.get(0))) {
                 new EntityRows(session, type).compare(method, entities);
@@ -72,11 +93,10 @@ final class StaleEntities {
                 StaleReads.warn(method, "this transaction has written the row of " + entity + ", which differs");
             }
         }
-        List<CachedEntity> changed =
-                all.stream().filter(CachedEntity::hasChanged).toList();
-        if (changed.isEmpty()) {
-            return;
-        }
+        return all.stream().filter(CachedEntity::hasChanged).toList();
+    }
+
+    private static void refuseConflicts(LockedMethod method, StaleMode mode, List<CachedEntity> changed) {
         for (CachedEntity entity : changed) {
             boolean certain = !entity.mayHaveCallersState() || entity.hasNewVersion() || entity.changedCollection;
             if (certain && (mode == StaleMode.FAIL || entity.conflicts())) {
@@ -85,8 +105,15 @@ final class StaleEntities {
                         + " request, or read the entity inside the method");
             }
         }
-        boolean reachesLob = changed.stream().anyMatch(entity -> entity.hasUnreadableLob && entity.prefersReload());
-        boolean mayReload = !joins && !unsaved && !reachesLob && all.stream().allMatch(CachedEntity::survivesReload);
+    }
+
+    private static void apply(
+            LockedMethod method,
+            EntityManagerHolder holder,
+            StaleMode mode,
+            List<CachedEntity> changed,
+            boolean mayReload,
+            boolean mayReloadVersions) {
         List<CachedEntity> reloads = new ArrayList<>();
         for (CachedEntity entity : changed) {
             if (entity.mayHaveCallersState()) {
@@ -94,7 +121,7 @@ final class StaleEntities {
                 continue;
             } else if (entity.deleted) {
                 entity.detach(holder);
-            } else if (entity.hasNewVersion() && !(mayReload && all.size() <= MOST_WITH_VERSIONS)) {
+            } else if (entity.hasNewVersion() && !mayReloadVersions) {
                 StaleReads.warn(method, "a @Version has changed, so the update will fail");
                 continue;
             } else if (mayReload && entity.prefersReload()) {
@@ -116,7 +143,6 @@ final class StaleEntities {
         }
         reloads.forEach(CachedEntity::dropDetachedElements);
         reloads.forEach(CachedEntity::reload);
-        all.forEach(entity -> entity.watchReplacedValues(holder));
     }
 
     /** A failed query would make the caller's transaction roll back, so another session tries each type first. */
