@@ -7,6 +7,7 @@ import dev.mortise.lock.etcd.internal.transport.Requests;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.Uninterrupted;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Holder;
 import java.lang.System.Logger;
@@ -39,7 +40,7 @@ final class Holders {
 
     Optional<Holder> of(String name) {
         StoredLayout keys = settings.keys(Claim.requireName(name));
-        try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
+        return Uninterrupted.call(requests.shown(), "read the holder of " + keys, settings.budget(), limit -> {
             List<Entry> head = QueueView.of(requests.read(Ops.oldest(keys, QueueView.LIMIT), limit), 0)
                     .ahead();
             try {
@@ -51,17 +52,13 @@ final class Holders {
             return key.isEmpty()
                     ? Optional.empty()
                     : Optional.of(holder(keys, key.get(), head, left(key.get().leaseId(), limit)));
-        } catch (StoreFailure e) {
-            throw e.toException(requests.shown(), "read the holder of " + keys);
-        } catch (InterruptedException e) {
-            throw new IllegalStateException(e);
-        }
+        });
     }
 
     /** The former holder, if the oldest key is a marker whose claim key has vanished. */
     Optional<Holder> quarantined(String name) {
         StoredLayout keys = settings.keys(Claim.requireName(name));
-        try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
+        return Uninterrupted.call(requests.shown(), "read the quarantine of " + keys, settings.budget(), limit -> {
             List<Entry> head = requests.read(Ops.oldest(keys, QueueView.LIMIT), limit);
             Entry marker =
                     head.stream().min(Comparator.comparingLong(Entry::created)).orElse(null);
@@ -72,11 +69,7 @@ final class Holders {
             long left = marker.leaseId() == 0 ? StoredLayout.seconds(marker.value()) : left(marker.leaseId(), limit);
             return Optional.of(
                     Holder.quarantined(keys.owner(marker.key()), marker.created(), Duration.ofSeconds(left)));
-        } catch (StoreFailure e) {
-            throw e.toException(requests.shown(), "read the quarantine of " + keys);
-        } catch (InterruptedException e) {
-            throw new IllegalStateException(e);
-        }
+        });
     }
 
     Map<String, Holder> list(String prefix, int limit) {

@@ -8,6 +8,7 @@ import dev.mortise.lock.etcd.internal.transport.Transport.Result;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.Uninterrupted;
 import dev.mortise.lock.spi.Claim;
 import io.etcd.jetcd.api.TxnRequest;
 import java.util.List;
@@ -32,7 +33,8 @@ final class Marks {
 
     OptionalLong advance(Claim by, long from, long to) {
         String key = StoredLayout.mark(settings.prefix(), by.name());
-        try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
+        String operation = (from < 0 ? "read" : "set") + " the mark of " + settings.keys(by.name());
+        return Uninterrupted.call(requests.shown(), operation, settings.budget(), limit -> {
             List<Entry> stored = read(key, limit);
             for (boolean unanswered = false; ; ) {
                 Mark mark = stored.isEmpty() ? Mark.NONE : Mark.of(stored.get(0).value());
@@ -63,12 +65,7 @@ final class Marks {
                 unanswered = call.leftUnanswered();
                 stored = result.reads().get(0);
             }
-        } catch (StoreFailure e) {
-            throw e.toException(
-                    requests.shown(), (from < 0 ? "read" : "set") + " the mark of " + settings.keys(by.name()));
-        } catch (InterruptedException e) {
-            throw new IllegalStateException(e);
-        }
+        });
     }
 
     private List<Entry> read(String key, Deadline limit) throws StoreFailure, InterruptedException {

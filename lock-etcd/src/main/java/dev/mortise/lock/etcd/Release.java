@@ -7,6 +7,7 @@ import dev.mortise.lock.etcd.internal.transport.Transport.Result;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.Uninterrupted;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import io.etcd.jetcd.api.RangeRequest;
@@ -44,7 +45,7 @@ final class Release {
     boolean release(Claim claim, @Nullable Successor successor) {
         StoredLayout keys = settings.keys(claim.name());
         ClaimState state = claims.get(claim);
-        try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
+        return Uninterrupted.call(requests.shown(), "release " + keys, settings.budget(), limit -> {
             if (state == null) {
                 return delete(keys, claim, null, false, limit);
             }
@@ -66,11 +67,7 @@ final class Release {
             } finally {
                 state.endRelease();
             }
-        } catch (StoreFailure e) {
-            throw e.toException(requests.shown(), "release " + keys);
-        } catch (InterruptedException e) {
-            throw new IllegalStateException(e);
-        }
+        });
     }
 
     /**

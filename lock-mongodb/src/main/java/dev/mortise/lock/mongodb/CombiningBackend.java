@@ -18,6 +18,7 @@ import dev.mortise.lock.internal.Combiner;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Ids;
 import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.Uninterrupted;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
@@ -141,18 +142,15 @@ final class CombiningBackend extends MongoBackend {
 
     @Override
     public boolean release(Claim claim) {
-        Release result;
-        try (Deadline deadline = Deadline.uninterruptible(Duration.ofNanos(requests.deadline() - System.nanoTime()))) {
-            result = call(
-                    releases,
-                    mostAlone / EARLY,
-                    "release",
-                    claim,
-                    deadline,
-                    () -> release(claim, deadline.end()) ? Release.ENDED_A_LIVE_CLAIM : Release.ENDED_NOTHING);
-        } catch (InterruptedException e) {
-            throw new AssertionError(e);
-        }
+        Release result = Uninterrupted.call(
+                Duration.ofNanos(requests.deadline() - System.nanoTime()),
+                deadline -> call(
+                        releases,
+                        mostAlone / EARLY,
+                        "release",
+                        claim,
+                        deadline,
+                        () -> release(claim, deadline.end()) ? Release.ENDED_A_LIVE_CLAIM : Release.ENDED_NOTHING));
         if (result == Release.UNKNOWN) {
             throw LockStoreException.transientFailure(
                     toString(),

@@ -4,6 +4,7 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.Uninterrupted;
 import dev.mortise.lock.redis.internal.connection.Pipelines;
 import dev.mortise.lock.redis.internal.connection.Replies;
 import dev.mortise.lock.redis.internal.connection.Script;
@@ -11,6 +12,7 @@ import dev.mortise.lock.redis.internal.connection.TimedConnection;
 import dev.mortise.lock.spi.Claim;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -45,9 +47,9 @@ final class Release {
 
     boolean release(Claim claim) {
         StoredLayout keys = settings.keys(claim.name());
-        Object response;
-        try (Deadline wait = Deadline.uninterruptible(settings.context().callTimeout())) {
-            response = pipelines
+        Duration limit = settings.context().callTimeout();
+        Object response = Uninterrupted.call(settings.store(), "release " + keys, limit, wait -> {
+            Object value = pipelines
                     .run(
                             settings.slot(keys),
                             wait,
@@ -55,15 +57,12 @@ final class Release {
                             keys.forGrant(claim.owner()),
                             releaseArguments(keys, claim.owner()))
                     .value();
-            if (!(response instanceof Long || response instanceof byte[])) {
+            if (!(value instanceof Long || value instanceof byte[])) {
                 throw new StoreFailure(
                         "invalid response", "check that the address is that of a Redis server", Effect.POSSIBLE);
             }
-        } catch (StoreFailure e) {
-            throw e.toException(settings.store(), "release " + keys);
-        } catch (InterruptedException e) {
-            throw new IllegalStateException(e);
-        }
+            return value;
+        });
         if (!unanswered.isEmpty()) {
             unanswered.remove(claim.owner());
         }

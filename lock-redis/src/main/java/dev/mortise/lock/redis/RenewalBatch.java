@@ -3,6 +3,7 @@ package dev.mortise.lock.redis;
 import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.Uninterrupted;
 import dev.mortise.lock.redis.internal.connection.BackgroundTasks;
 import dev.mortise.lock.redis.internal.connection.Connections;
 import dev.mortise.lock.redis.internal.connection.Connections.Redirect;
@@ -45,7 +46,7 @@ final class RenewalBatch {
 
     Renewal renew(Collection<Grant> grants) {
         String tried = "renew " + grants.size() + (grants.size() == 1 ? " lease" : " leases");
-        try (Deadline wait = Deadline.uninterruptible(settings.context().callTimeout())) {
+        return Uninterrupted.call(settings.store(), tried, settings.context().callTimeout(), wait -> {
             Map<@Nullable HostAndPort, List<Request>> groups = new LinkedHashMap<>();
             for (Grant grant : grants) {
                 StoredLayout keys = settings.keys(grant.name());
@@ -58,11 +59,7 @@ final class RenewalBatch {
                 renewInParallel(groups.values(), wait, results);
             }
             return results.result(grants.size());
-        } catch (StoreFailure e) {
-            throw e.toException(settings.store(), tried);
-        } catch (InterruptedException e) {
-            throw new IllegalStateException(e);
-        }
+        });
     }
 
     /**

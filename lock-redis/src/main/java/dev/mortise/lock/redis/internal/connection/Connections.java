@@ -6,6 +6,7 @@ import dev.mortise.lock.internal.Effect;
 import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.internal.Threads;
 import dev.mortise.lock.internal.Turnstile;
+import dev.mortise.lock.internal.Uninterrupted;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
@@ -143,13 +144,7 @@ public final class Connections implements AutoCloseable {
 
     /** Runs an exchange within the call timeout, and continues through interrupts. */
     public <T> T callUninterruptibly(String store, String tried, int slot, Exchange<T> exchange) {
-        try (Deadline wait = Deadline.uninterruptible(callTimeout)) {
-            return call(Lane.OTHERS, slot, null, wait, exchange);
-        } catch (StoreFailure e) {
-            throw e.toException(store, tried);
-        } catch (InterruptedException e) {
-            throw new IllegalStateException(e);
-        }
+        return Uninterrupted.call(store, tried, callTimeout, wait -> call(Lane.OTHERS, slot, null, wait, exchange));
     }
 
     /**
