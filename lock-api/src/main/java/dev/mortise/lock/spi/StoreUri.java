@@ -8,12 +8,14 @@ import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.internal.UriText;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalInt;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Supplier;
 import java.util.regex.Pattern;
@@ -33,6 +35,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class StoreUri {
     private static final Pattern SCHEME = Pattern.compile("[a-z][a-z0-9+.-]{0,99}");
+    private static final Set<String> LOGIN = Set.of("user", "password");
     private static final Pattern HOST = Pattern.compile("[A-Za-z0-9._-]+|\\[[0-9A-Fa-f:.]+(%25[A-Za-z0-9._-]+)?]");
 
     private static final int LONGEST_OPTION_NAME = 200;
@@ -110,15 +113,23 @@ public final class StoreUri {
         }
         Map<String, String> options = new TreeMap<>();
         more.forEach((name, value) -> put(options, name, Objects.requireNonNull(value, name)));
-        String user = options.remove("user");
-        String password = options.remove("password");
+        Map<String, String> login = new HashMap<>();
+        LOGIN.forEach(name -> login.computeIfAbsent(name, options::remove));
         if (scheme.equals("jdbc")) {
             int end = uri.indexOf(':', colon + 1);
             String database = end < 0 ? "" : uri.substring(colon + 1, end).toLowerCase(Locale.ROOT);
             if (!SCHEME.matcher(database).matches()) {
                 throw invalid("a JDBC URL starts with jdbc: and the database, as in jdbc:sqlite:file");
             }
-            return new StoreUri("jdbc:" + database, user, password, List.of(), "", options, uri, Map.of());
+            return new StoreUri(
+                    "jdbc:" + database,
+                    login.get("user"),
+                    login.get("password"),
+                    List.of(),
+                    "",
+                    options,
+                    uri,
+                    Map.of());
         }
         if (!uri.startsWith("//", colon + 1)) {
             // Before an @, the supposed scheme may be the start of a login.
@@ -140,22 +151,30 @@ public final class StoreUri {
                             : mustEncode('@') + ", and before it " + mustEncode('/') + " and " + mustEncode('?'));
         }
         if (at >= 0) {
-            String userInfo = authority.substring(0, at);
-            int split = userInfo.indexOf(':');
-            String uriUser = decode(split < 0 ? userInfo : userInfo.substring(0, split), "user");
-            if (!uriUser.isEmpty()) {
-                user = once(user, uriUser, "user");
-            }
-            if (split >= 0) {
-                password = once(password, decode(userInfo.substring(split + 1), "password"), "password");
-            }
+            readLogin(authority.substring(0, at), login);
         }
         List<Host> hosts = hosts(authority.substring(at + 1));
         String tail = rest.substring(authorityEnd);
         int question = tail.indexOf('?');
         String path = decode(UriText.strip(question < 0 ? tail : tail.substring(0, question)), "path");
+        readQuery(question < 0 ? "" : tail.substring(question + 1), login, options);
+        return new StoreUri(scheme, login.get("user"), login.get("password"), hosts, path, options, uri, Map.of());
+    }
+
+    private static void readLogin(String userInfo, Map<String, String> login) {
+        int split = userInfo.indexOf(':');
+        String uriUser = decode(split < 0 ? userInfo : userInfo.substring(0, split), "user");
+        if (!uriUser.isEmpty()) {
+            putOnce(login, "user", uriUser);
+        }
+        if (split >= 0) {
+            putOnce(login, "password", decode(userInfo.substring(split + 1), "password"));
+        }
+    }
+
+    private static void readQuery(String query, Map<String, String> login, Map<String, String> options) {
         boolean afterSecret = false;
-        for (UriText.Pair pair : UriText.Pair.split(question < 0 ? "" : tail.substring(question + 1), "&")) {
+        for (UriText.Pair pair : UriText.Pair.split(query, "&")) {
             String written = pair.value();
             if (pair.writtenName().isEmpty() || written == null || written.contains("=")) {
                 throw invalid("options are written ?name=value&name=value, with = and & in a value as %3D and %26");
@@ -166,13 +185,12 @@ public final class StoreUri {
                     UriText.isSecret(name) ? written : UriText.strip(written),
                     afterSecret ? "options" : "option " + Inputs.shown(name));
             afterSecret |= UriText.isSecret(name);
-            switch (name) {
-                case "user" -> user = once(user, value, name);
-                case "password" -> password = once(password, value, name);
-                default -> put(options, name, value);
+            if (LOGIN.contains(name)) {
+                putOnce(login, name, value);
+            } else {
+                put(options, name, value);
             }
         }
-        return new StoreUri(scheme, user, password, hosts, path, options, uri, Map.of());
     }
 
     private static List<Host> hosts(String text) {
@@ -235,11 +253,10 @@ public final class StoreUri {
         }
     }
 
-    private static String once(@Nullable String before, String value, String what) {
-        if (before != null) {
-            throw invalid(what + " is given twice");
+    private static void putOnce(Map<String, String> login, String name, String value) {
+        if (login.putIfAbsent(name, value) != null) {
+            throw invalid(name + " is given twice");
         }
-        return value;
     }
 
     /** The scheme in lower case; for JDBC with the database, as in {@code jdbc:sqlite}. */
