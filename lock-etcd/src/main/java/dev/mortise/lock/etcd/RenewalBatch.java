@@ -56,15 +56,7 @@ final class RenewalBatch {
         if (claims.isClosed()) {
             throw StoreFailure.closed().toException(requests.shown(), tried);
         }
-        List<Held> pending = new ArrayList<>();
-        for (Grant grant : grants) {
-            ClaimState state = claims.get(grant.claim());
-            if (state == null || state.token() != grant.token()) {
-                ended.add(grant);
-            } else {
-                (state.expireIfDue(settings.now()) ? expired : pending).add(new Held(grant, state));
-            }
-        }
+        List<Held> pending = triage(grants);
         try (Deadline limit = Deadline.uninterruptible(settings.budget())) {
             for (Held held : pending) {
                 pinMarker(held.state(), limit);
@@ -91,6 +83,20 @@ final class RenewalBatch {
                     .toException(requests.shown(), tried);
         }
         return Renewal.of(live, ended);
+    }
+
+    /** Sets the ended and the expired grants aside, and returns those to renew. */
+    private List<Held> triage(Collection<Grant> grants) {
+        List<Held> pending = new ArrayList<>();
+        for (Grant grant : grants) {
+            ClaimState state = claims.get(grant.claim());
+            if (state == null || state.token() != grant.token()) {
+                ended.add(grant);
+            } else {
+                (state.expireIfDue(settings.now()) ? expired : pending).add(new Held(grant, state));
+            }
+        }
+        return pending;
     }
 
     private void pinMarker(ClaimState state, Deadline limit) throws InterruptedException {
