@@ -74,13 +74,7 @@ final class FenceRows {
 
     void check(String resource, long token, Access access) throws SQLException {
         String row = StoredLayout.encode(Claim.requireName(resource));
-        if (token <= 0) {
-            throw new IllegalArgumentException("token must be positive: " + token);
-        }
-        if (access != Access.EXCLUSIVE && resource.getBytes(StandardCharsets.UTF_8).length > LONGEST_SHARED) {
-            throw new IllegalArgumentException("the resource of a shared lock must have at most " + LONGEST_SHARED
-                    + " bytes of UTF-8; shorten it");
-        }
+        requireValid(resource, token, access);
         String writes = access == Access.EXCLUSIVE ? row : row + " written";
         // PostgreSQL and SQLite refuse to write a row that was written since the snapshot, even with the same value.
         boolean compares = !database.equals("PostgreSQL") && !database.equals("SQLite");
@@ -101,6 +95,16 @@ final class FenceRows {
         }
         if (access == Access.WRITE) {
             raise(writes, token);
+        }
+    }
+
+    private static void requireValid(String resource, long token, Access access) {
+        if (token <= 0) {
+            throw new IllegalArgumentException("token must be positive: " + token);
+        }
+        if (access != Access.EXCLUSIVE && resource.getBytes(StandardCharsets.UTF_8).length > LONGEST_SHARED) {
+            throw new IllegalArgumentException("the resource of a shared lock must have at most " + LONGEST_SHARED
+                    + " bytes of UTF-8; shorten it");
         }
     }
 
