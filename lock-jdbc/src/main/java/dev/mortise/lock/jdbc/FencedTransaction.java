@@ -68,12 +68,7 @@ final class FencedTransaction {
                 : null;
         for (int tries = 1; ; tries++) {
             try {
-                FenceRows rows = new FenceRows(connection);
-                for (Lease lease : leases) {
-                    Access shared = read ? Access.READ : Access.WRITE;
-                    rows.check(
-                            lease.name(), lease.token(), lease.name().endsWith("#shared") ? shared : Access.EXCLUSIVE);
-                }
+                checkOnce(connection, leases, read);
                 return;
             } catch (SQLException e) {
                 String state = String.valueOf(e.getSQLState());
@@ -94,6 +89,14 @@ final class FencedTransaction {
                     JdbcFence.createTable(connection);
                 }
             }
+        }
+    }
+
+    private static void checkOnce(Connection connection, List<Lease> leases, boolean read) throws SQLException {
+        FenceRows rows = new FenceRows(connection);
+        for (Lease lease : leases) {
+            Access shared = read ? Access.READ : Access.WRITE;
+            rows.check(lease.name(), lease.token(), lease.name().endsWith("#shared") ? shared : Access.EXCLUSIVE);
         }
     }
 
