@@ -168,17 +168,7 @@ final class AdvisoryRenewalBatch {
                 if (kept.leaseMillis() > 0) {
                     state.confirmed(since, kept.leaseMillis(), dialect.guarantees());
                 }
-                if (own) {
-                    if (kept.leaseMillis() == 0 || !kept.hasKey()) {
-                        // The session has lost the key or the row.
-                        state.setSession(null);
-                        sessions.discard(session);
-                    }
-                } else if (kept.leaseMillis() > 0 && dialect.tryLock(session.db(), key)) {
-                    state.setSession(session);
-                } else {
-                    sessions.giveBack(state, session);
-                }
+                keepSessionIfItHasKey(state, session, own, key, kept);
                 if (known || ++silent > 1) {
                     // The row is locked, usually for a commit. One retry, then the result is unknown.
                     return kept;
@@ -202,5 +192,21 @@ final class AdvisoryRenewalBatch {
             throw Failures.of(dialect, operation, last, true);
         }
         return new RenewalResult(RenewalResult.UNKNOWN, false);
+    }
+
+    private void keepSessionIfItHasKey(
+            ClaimState state, AdvisorySession session, boolean own, Object key, RenewalResult kept)
+            throws SQLException {
+        if (own) {
+            if (kept.leaseMillis() == 0 || !kept.hasKey()) {
+                // The session has lost the key or the row.
+                state.setSession(null);
+                sessions.discard(session);
+            }
+        } else if (kept.leaseMillis() > 0 && dialect.tryLock(session.db(), key)) {
+            state.setSession(session);
+        } else {
+            sessions.giveBack(state, session);
+        }
     }
 }
