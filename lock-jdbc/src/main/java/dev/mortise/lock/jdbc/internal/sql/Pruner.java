@@ -84,17 +84,19 @@ public final class Pruner {
                 boolean outage =
                         e instanceof SQLException || (e instanceof LockStoreException known && known.isTransient());
                 if (!outage || ++failures == FAILURES_BEFORE_WARNING) {
-                    warn(
-                            e.getCause() instanceof SQLException cause
-                                    ? dialect.errors().describe(cause)
-                                    : e.toString(),
-                            outage
-                                    ? "check that the database responds"
-                                    : "check that this user has the DELETE right on it");
+                    warnOf(e, outage);
                 }
                 wait = outage ? delay : Math.min(interval, 10 * LONGEST_DELAY_NANOS);
             }
         }
+    }
+
+    private void warnOf(Exception failure, boolean outage) {
+        warn(
+                failure.getCause() instanceof SQLException cause
+                        ? dialect.errors().describe(cause)
+                        : failure.toString(),
+                outage ? "check that the database responds" : "check that this user has the DELETE right on it");
     }
 
     /** Returns the pause after the step. There is none unless the pass deletes rows twice as fast as this client can add them. */
