@@ -140,13 +140,7 @@ final class RenewalBatch {
                 error = error != null && Failures.isDemoted(error) ? error : e;
             } else {
                 responded = true;
-                long leaseMillis = (Long) reply;
-                Grant grant = group.get(i).grant();
-                if (leaseMillis == 0) {
-                    results.ended(grant);
-                } else if (leaseMillis > 0 && durable) {
-                    results.live(grant, grant.renewed(Duration.ofMillis(leaseMillis), since));
-                }
+                record(results, group.get(i).grant(), (Long) reply, durable, since);
             }
         }
         if (redirected.keySet().stream().anyMatch(target -> !target.asking())) {
@@ -156,6 +150,14 @@ final class RenewalBatch {
             throw error;
         }
         return redirected;
+    }
+
+    private static void record(Results results, Grant grant, long leaseMillis, boolean durable, long since) {
+        if (leaseMillis == 0) {
+            results.ended(grant);
+        } else if (leaseMillis > 0 && durable) {
+            results.live(grant, grant.renewed(Duration.ofMillis(leaseMillis), since));
+        }
     }
 
     /**
