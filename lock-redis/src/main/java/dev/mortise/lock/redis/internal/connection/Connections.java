@@ -160,14 +160,7 @@ public final class Connections implements AutoCloseable {
         for (int retries = 0; ; retries++) {
             Redirect redirect = next;
             next = null;
-            HostAndPort server = redirect == null ? servers.master(slot) : redirect.target(servers.master(slot));
-            if (server == null) {
-                var unused = refresh(null);
-                throw StoreFailure.temporary(
-                        "no server of the cluster serves slot " + slot,
-                        "check CLUSTER INFO, and assign the slot to a server",
-                        Effect.NONE);
-            }
+            HostAndPort server = route(slot, redirect);
             StoreFailure failure;
             boolean retry;
             try {
@@ -198,13 +191,30 @@ public final class Connections implements AutoCloseable {
             if (next == null && earlier == null) {
                 earlier = failure;
             }
-            // The first redirect is followed at once. Later ones mean that the servers do not agree yet.
-            Deadline pause = wait.part(next != null && retries == 0 ? 0 : PAUSE_NANOS * Math.min(4, retries + 1));
-            if (next == null || !next.asking()) {
-                background.await(refresh(server), wait.part(wait.left() / 4));
-            }
-            wait.pause(Math.min(pause.left(), wait.left() / 2));
+            prepareRetry(server, next, retries, wait);
         }
+    }
+
+    private HostAndPort route(int slot, @Nullable Redirect redirect) throws StoreFailure {
+        HostAndPort server = redirect == null ? servers.master(slot) : redirect.target(servers.master(slot));
+        if (server == null) {
+            var unused = refresh(null);
+            throw StoreFailure.temporary(
+                    "no server of the cluster serves slot " + slot,
+                    "check CLUSTER INFO, and assign the slot to a server",
+                    Effect.NONE);
+        }
+        return server;
+    }
+
+    private void prepareRetry(HostAndPort server, @Nullable Redirect next, int retries, Deadline wait)
+            throws StoreFailure, InterruptedException {
+        // The first redirect is followed at once. Later ones mean that the servers do not agree yet.
+        Deadline pause = wait.part(next != null && retries == 0 ? 0 : PAUSE_NANOS * Math.min(4, retries + 1));
+        if (next == null || !next.asking()) {
+            background.await(refresh(server), wait.part(wait.left() / 4));
+        }
+        wait.pause(Math.min(pause.left(), wait.left() / 2));
     }
 
     /**
