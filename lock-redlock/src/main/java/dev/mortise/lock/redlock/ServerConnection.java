@@ -257,31 +257,7 @@ final class ServerConnection implements Transport {
         CompletableFuture<Session> unused = RedisClient.create(config)
                 .connectAsync()
                 .toCompletableFuture()
-                .thenCompose(connection -> {
-                    Session created = new Session(connection);
-                    CompletableFuture<Object> broken = new CompletableFuture<>();
-                    // This listener runs before Redisson's handler, which would reconnect and replace the channel.
-                    // Redisson also never fails a command that was sent before the connection broke.
-                    connection.getChannel().closeFuture().addListener(f -> {
-                        created.end("the connection broke");
-                        broken.completeExceptionally(new RequestFailure("the connection broke", Effect.NONE));
-                    });
-                    long pinged = System.nanoTime();
-                    CompletableFuture<?> ping = connection
-                            .async(nanos / 1_000_000, StringCodec.INSTANCE, RedisCommands.PING)
-                            .toCompletableFuture();
-                    return CompletableFuture.anyOf(ping, broken).handle((pong, error) -> {
-                        // An error for a forbidden or unknown PING still proves that the server responds.
-                        if (error != null && !NO_PING.matcher(reason(error)).find()) {
-                            created.end(reason(error));
-                            throw new CompletionException(error);
-                        }
-                        if (connected) { // The first response also waits for this JVM to load classes.
-                            responses.received(pinged);
-                        }
-                        return created;
-                    });
-                })
+                .thenCompose(connection -> greet(connection, nanos))
                 .whenComplete((created, error) -> {
                     if (!over.compareAndSet(false, true)) {
                         if (created != null) {
@@ -296,6 +272,32 @@ final class ServerConnection implements Transport {
                         opened(created);
                     }
                 });
+    }
+
+    private CompletableFuture<Session> greet(RedisConnection connection, long nanos) {
+        Session created = new Session(connection);
+        CompletableFuture<Object> broken = new CompletableFuture<>();
+        // This listener runs before Redisson's handler, which would reconnect and replace the channel.
+        // Redisson also never fails a command that was sent before the connection broke.
+        connection.getChannel().closeFuture().addListener(f -> {
+            created.end("the connection broke");
+            broken.completeExceptionally(new RequestFailure("the connection broke", Effect.NONE));
+        });
+        long pinged = System.nanoTime();
+        CompletableFuture<?> ping = connection
+                .async(nanos / 1_000_000, StringCodec.INSTANCE, RedisCommands.PING)
+                .toCompletableFuture();
+        return CompletableFuture.anyOf(ping, broken).handle((pong, error) -> {
+            // An error for a forbidden or unknown PING still proves that the server responds.
+            if (error != null && !NO_PING.matcher(reason(error)).find()) {
+                created.end(reason(error));
+                throw new CompletionException(error);
+            }
+            if (connected) { // The first response also waits for this JVM to load classes.
+                responses.received(pinged);
+            }
+            return created;
+        });
     }
 
     private String whyNotConnected(Throwable failure) {
