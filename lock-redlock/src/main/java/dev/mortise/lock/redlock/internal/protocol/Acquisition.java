@@ -229,14 +229,7 @@ public final class Acquisition {
     }
 
     private void onResponse(int number, int node, @Nullable Vote vote, @Nullable Throwable failure) {
-        if (vote != null) {
-            health.learn(node, vote);
-            if (vote.answer() == Answer.HELD && leftovers.isReleased(Tally.holder(vote))) {
-                CompletableFuture<Boolean> unused = pending.releaseAt(node, name, Tally.holder(vote));
-            }
-        } else if (Failures.mayHaveTakenEffect(failure)) {
-            leftovers.proposalFailed(owner);
-        }
+        learnFrom(node, vote, failure);
         Runnable what;
         synchronized (this) {
             boolean yes = vote != null && (vote.answer() == Answer.OK || vote.answer() == Answer.MINE);
@@ -258,6 +251,18 @@ public final class Acquisition {
             what = decide();
         }
         run(what);
+    }
+
+    /** Applies to the responses of earlier rounds too. */
+    private void learnFrom(int node, @Nullable Vote vote, @Nullable Throwable failure) {
+        if (vote != null) {
+            health.learn(node, vote);
+            if (vote.answer() == Answer.HELD && leftovers.isReleased(Tally.holder(vote))) {
+                CompletableFuture<Boolean> unused = pending.releaseAt(node, name, Tally.holder(vote));
+            }
+        } else if (Failures.mayHaveTakenEffect(failure)) {
+            leftovers.proposalFailed(owner);
+        }
     }
 
     private void timeUp(int number) {
@@ -301,15 +306,7 @@ public final class Acquisition {
         }
         Map.Entry<Long, Integer> mine = tally.mine();
         if (mine != null) {
-            if (mine.getValue() >= majority) {
-                return grant(mine.getKey());
-            }
-            // The owner already has a claim. If no majority has it, fail instead of giving the owner a second token.
-            return mine.getValue() + left >= majority
-                    ? null
-                    : fail(
-                            "only a minority of the servers still has the claim of " + owner,
-                            "retry, or give the call a patience");
+            return decideRepeat(mine, left, majority);
         }
         if (tally.ok() >= majority) {
             return grant(token);
@@ -333,18 +330,36 @@ public final class Acquisition {
                     : fail("no majority can vote", "check each server's response");
         }
         if (split.isWorthRetrying(tally, elapsed, quorum.now() - roundBegan)) {
-            if (left == 0) {
-                return withdraw();
-            }
-            if (tally.held() + tally.garbage() > 0 && contestedRound < round) {
-                // Rivals that all wait for an unresponsive server would block each other until they time out.
-                int number = round;
-                contestedRound = number;
-                quorum.after(CONTESTED_WAIT_NANOS, () -> contested(number));
-            }
-            return null;
+            return resolveSplit(tally, left);
         }
         return possible + left >= majority ? null : giveUp(tally, elapsed);
+    }
+
+    @GuardedBy("this")
+    private @Nullable Runnable decideRepeat(Map.Entry<Long, Integer> mine, int left, int majority) {
+        if (mine.getValue() >= majority) {
+            return grant(mine.getKey());
+        }
+        // The owner already has a claim. If no majority has it, fail instead of giving the owner a second token.
+        return mine.getValue() + left >= majority
+                ? null
+                : fail(
+                        "only a minority of the servers still has the claim of " + owner,
+                        "retry, or give the call a patience");
+    }
+
+    @GuardedBy("this")
+    private @Nullable Runnable resolveSplit(Tally tally, int left) {
+        if (left == 0) {
+            return withdraw();
+        }
+        if (tally.held() + tally.garbage() > 0 && contestedRound < round) {
+            // Rivals that all wait for an unresponsive server would block each other until they time out.
+            int number = round;
+            contestedRound = number;
+            quorum.after(CONTESTED_WAIT_NANOS, () -> contested(number));
+        }
+        return null;
     }
 
     private Runnable giveUp(Tally tally, long elapsed) {
