@@ -46,12 +46,7 @@ final class Membership {
             }
             return CompletableFuture.completedFuture(false);
         }
-        // A client of layout 1 readmits a member without a generation, which reads as 0.
-        List<Integer> behind = survey.nodes(state -> !state.lost()
-                && Objects.equals(state.terms(), survey.terms())
-                && (state.generation() < generation
-                        ? state.generation() == 0 || survey.missedChange(state)
-                        : state.generation() == generation && !state.listed()));
+        List<Integer> behind = behind(survey, generation);
         if (behind.isEmpty() && survey.strays() > 0 && warned.compareAndSet(false, true)) {
             quorum.log(survey.failure(
                             StoreFailure.Kind.OTHER,
@@ -61,6 +56,15 @@ final class Membership {
                     .describe());
         }
         return enrol(survey, behind, generation).thenApply(moved -> !moved.isEmpty());
+    }
+
+    /** The members that lack this generation or this list. A client of layout 1 readmits a member with generation 0. */
+    private static List<Integer> behind(Survey survey, long generation) {
+        return survey.nodes(state -> !state.lost()
+                && Objects.equals(state.terms(), survey.terms())
+                && (state.generation() < generation
+                        ? state.generation() == 0 || survey.missedChange(state)
+                        : state.generation() == generation && !state.listed()));
     }
 
     /**
