@@ -5,6 +5,7 @@ import dev.mortise.lock.internal.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Node.Terms;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.BitSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.StringJoiner;
@@ -15,10 +16,12 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.IntFunction;
+import java.util.function.IntPredicate;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -179,72 +182,72 @@ public final class Quorum {
      * @param selected 0 for each server to skip and count as having responded; null to skip none
      */
     <A> void gather(int @Nullable [] selected, IntFunction<CompletableFuture<A>> call, Counting<A> counting) {
-        Object guard = new Object();
-        boolean[] done = new boolean[n];
-        @Nullable String[] failures = new String[n];
-        int known = selected == null
-                ? 0
-                : (int) Arrays.stream(selected).filter(each -> each == 0).count();
-        int[] count = {known, known}; // The number of responses, and of completed requests.
-        boolean[] over = new boolean[1];
-        Runnable end = () -> {
-            StoreFailure failure = null;
-            int responses;
-            synchronized (guard) {
-                if (over[0]) {
+        IntPredicate skipped = node -> selected != null && selected[node] == 0;
+        Gathering<A> gathering = new Gathering<>(counting, skipped);
+        Runnable timer = afterRound(nodeTimeout, gathering::end);
+        IntStream.range(0, n)
+                .filter(skipped.negate())
+                .forEach(node -> then(call.apply(node), (response, failure) -> {
+                    if (gathering.add(node, response, failure)) {
+                        timer.run();
+                        gathering.end();
+                    }
+                }));
+    }
+
+    private final class Gathering<A> {
+        private final Counting<A> counting;
+        private final BitSet done = new BitSet();
+        private final @Nullable String[] failures = new String[n];
+        private int responses;
+        private boolean over;
+
+        Gathering(Counting<A> counting, IntPredicate skipped) {
+            this.counting = counting;
+            IntStream.range(0, n).filter(skipped).forEach(done::set);
+            responses = done.cardinality();
+        }
+
+        /** Returns whether this result decides. */
+        synchronized boolean add(int node, @Nullable A response, @Nullable Throwable failure) {
+            if (over || done.get(node)) {
+                return false;
+            }
+            done.set(node);
+            if (response != null) {
+                responses++;
+                counting.on(node, response);
+            } else {
+                failures[node] = Failures.why(failure);
+            }
+            return done.cardinality() == n || (responses >= majority && counting.decided());
+        }
+
+        void end() {
+            synchronized (this) {
+                if (over) {
                     return;
                 }
-                over[0] = true;
-                responses = count[0];
-                if (responses < majority) {
-                    StringJoiner names =
-                            new StringJoiner("; ", responses + " of " + n + " servers answered, no majority (", ")");
-                    for (int i = 0; i < n; i++) {
-                        String why = failures[i];
-                        boolean responded = done[i] || (selected != null && selected[i] == 0);
-                        names.add(
-                                nodes.get(i).name() + ": " + (why != null ? why : responded ? "answered" : noAnswer()));
-                    }
-                    failure = new StoreFailure(
-                            Failures.kind(
-                                    Arrays.stream(failures)
-                                            .filter(Failures::isPermanent)
-                                            .count(),
-                                    n),
-                            names.toString(),
-                            "check that the servers run and can be reached",
-                            Effect.POSSIBLE);
-                }
+                over = true;
             }
-            counting.end(responses, failure);
-        };
-        Runnable timer = afterRound(nodeTimeout, end);
-        for (int i = 0; i < n; i++) {
-            if (selected != null && selected[i] == 0) {
-                continue;
+            // No field changes any more.
+            counting.end(responses, responses < majority ? noMajority() : null);
+        }
+
+        private StoreFailure noMajority() {
+            StringJoiner names =
+                    new StringJoiner("; ", responses + " of " + n + " servers answered, no majority (", ")");
+            for (int i = 0; i < n; i++) {
+                String why = failures[i];
+                names.add(nodes.get(i).name() + ": " + (why != null ? why : done.get(i) ? "answered" : noAnswer()));
             }
-            int node = i;
-            then(call.apply(i), (response, failure) -> {
-                boolean ends;
-                synchronized (guard) {
-                    if (over[0] || done[node]) {
-                        return;
-                    }
-                    done[node] = true;
-                    count[1]++;
-                    if (response != null) {
-                        count[0]++;
-                        counting.on(node, response);
-                    } else {
-                        failures[node] = Failures.why(failure);
-                    }
-                    ends = count[1] == n || (count[0] >= majority && counting.decided());
-                }
-                if (ends) {
-                    timer.run();
-                    end.run();
-                }
-            });
+            long permanent =
+                    Arrays.stream(failures).filter(Failures::isPermanent).count();
+            return new StoreFailure(
+                    Failures.kind(permanent, n),
+                    names.toString(),
+                    "check that the servers run and can be reached",
+                    Effect.POSSIBLE);
         }
     }
 
