@@ -69,54 +69,57 @@ final class RefusalChecks {
     private void checkRefusals() {
         for (Event e : context.events) {
             context.current = e;
-            if (e.op() != Op.ACQUIRE || e.outcome() != Outcome.REFUSED) {
-                if (e.op() == Op.ACQUIRE && e.outcome() == Outcome.DONE) {
-                    countFreedClaims(e, context.byName.getOrDefault(e.name(), List.of()));
-                }
-                continue;
-            }
-            if (duringFault(e)) {
-                continue;
-            }
-            @Nullable ClaimState excuse = null;
-            ClaimState latest = null;
-            for (ClaimState claim : context.byName.getOrDefault(e.name(), List.of())) {
-                if (claim.first.attempt() == e.attempt() || claim.first.invoked() > e.returned()) {
-                    continue;
-                }
-                if (context.endedMeanwhile(claim, e)) {
-                    context.countHeldUpRequest(claim, e);
-                }
-                if (claim.possibleEnd >= e.invoked()) {
-                    excuse = claim;
-                } else if (latest == null
-                        || (claim.end != End.REFUSED && claim.possibleEnd > latest.possibleEnd)
-                        || latest.end == End.REFUSED) {
-                    latest = claim;
-                }
-            }
-            context.tried(Rule.R1_2);
-            if (excuse == null && !(quarantines && isQuarantined(e))) {
-                reportUnexcusedRefusal(e, latest);
+            if (e.op() == Op.ACQUIRE && e.outcome() == Outcome.DONE) {
+                countFreedClaims(e, context.byName.getOrDefault(e.name(), List.of()));
+            } else if (e.op() == Op.ACQUIRE && e.outcome() == Outcome.REFUSED && !duringFault(e)) {
+                checkExcuse(e);
             }
         }
         for (Event e : context.events) {
             if (e.op() == Op.ACQUIRE && e.outcome() == Outcome.REFUSED && e.value() >= 0) {
                 context.current = e;
-                context.tried(Rule.R4_7);
-                long longest = 0;
-                for (ClaimState claim : context.byName.getOrDefault(e.name(), List.of())) {
-                    if (claim.first.attempt() != e.attempt()) {
-                        longest = Math.max(longest, context.freedWithin.applyAsLong(claim.first.leaseNanos()));
-                    }
-                }
-                if (longest > 0 && e.value() > longest) {
-                    context.report(
-                            Rule.R4_7,
-                            "a refusal reported a remaining time of " + ms(e.value())
-                                    + ", but no lease lasts longer than " + ms(longest));
-                }
+                checkRemainingTime(e);
             }
+        }
+    }
+
+    private void checkExcuse(Event e) {
+        @Nullable ClaimState excuse = null;
+        ClaimState latest = null;
+        for (ClaimState claim : context.byName.getOrDefault(e.name(), List.of())) {
+            if (claim.first.attempt() == e.attempt() || claim.first.invoked() > e.returned()) {
+                continue;
+            }
+            if (context.endedMeanwhile(claim, e)) {
+                context.countHeldUpRequest(claim, e);
+            }
+            if (claim.possibleEnd >= e.invoked()) {
+                excuse = claim;
+            } else if (latest == null
+                    || (claim.end != End.REFUSED && claim.possibleEnd > latest.possibleEnd)
+                    || latest.end == End.REFUSED) {
+                latest = claim;
+            }
+        }
+        context.tried(Rule.R1_2);
+        if (excuse == null && !(quarantines && isQuarantined(e))) {
+            reportUnexcusedRefusal(e, latest);
+        }
+    }
+
+    private void checkRemainingTime(Event e) {
+        context.tried(Rule.R4_7);
+        long longest = 0;
+        for (ClaimState claim : context.byName.getOrDefault(e.name(), List.of())) {
+            if (claim.first.attempt() != e.attempt()) {
+                longest = Math.max(longest, context.freedWithin.applyAsLong(claim.first.leaseNanos()));
+            }
+        }
+        if (longest > 0 && e.value() > longest) {
+            context.report(
+                    Rule.R4_7,
+                    "a refusal reported a remaining time of " + ms(e.value()) + ", but no lease lasts longer than "
+                            + ms(longest));
         }
     }
 
