@@ -46,6 +46,10 @@ final class ResourceChecks {
                 }
             }
         }
+        checkReads(writesByBase, seen);
+    }
+
+    private void checkReads(Map<String, Event> writesByBase, Set<String> seen) {
         for (Event e : context.events) {
             if (e.op() == Op.READ && e.outcome() == Outcome.DONE) {
                 Event next = writesByBase.get(e.name() + " " + e.value());
