@@ -27,21 +27,27 @@ record ShownChecks(CheckContext context, Event read) {
             if (!live.granted || live.claimStart > read.invoked() || live.claimEnd <= read.returned()) {
                 continue;
             }
-            long leaseNanos = live.first.leaseNanos();
             if (live != shown) {
                 context.report(whole, shows + (shown == null ? "no claim" : shown) + " while " + live + " is live");
             } else if (read.token() != live.token) {
                 context.report(whole, shows + "token " + read.token() + " for " + live);
-            } else if (!listing && read.since() > 0 && read.since() + read.late() < leaseNanos) {
-                context.report(
-                        whole,
-                        shows + "a lease of " + ms(read.since()) + " for " + live + ", which has " + ms(leaseNanos));
-            } else if (!listing && !isPlausible(live)) {
-                context.report(
-                        whole,
-                        shows + ms(read.value()) + " left for " + live + ", whose deadline is in "
-                                + ms(live.claimEnd - read.returned()));
+            } else if (!listing) {
+                checkTimes(live);
             }
+        }
+    }
+
+    private void checkTimes(ClaimState live) {
+        long leaseNanos = live.first.leaseNanos();
+        if (read.since() > 0 && read.since() + read.late() < leaseNanos) {
+            context.report(
+                    Rule.R9_15,
+                    "holder shows a lease of " + ms(read.since()) + " for " + live + ", which has " + ms(leaseNanos));
+        } else if (!isPlausible(live)) {
+            context.report(
+                    Rule.R9_15,
+                    "holder shows " + ms(read.value()) + " left for " + live + ", whose deadline is in "
+                            + ms(live.claimEnd - read.returned()));
         }
     }
 
