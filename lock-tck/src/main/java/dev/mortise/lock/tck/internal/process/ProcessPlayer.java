@@ -318,6 +318,16 @@ final class ProcessPlayer {
                 kill(i);
             }
         }
+        checkEachLockIsGranted();
+        // Release the final leases.
+        for (int i = 0; i < Scenario.CLIENTS; i++) {
+            if (response(processes.member(i).sendCommand("finish"), limit) == null) {
+                kill(i);
+            }
+        }
+    }
+
+    private void checkEachLockIsGranted() throws IOException, InterruptedException {
         Map<Integer, CompletableFuture<String>> last = new LinkedHashMap<>();
         long wait = guarantees.freedWithin(lease).toNanos() + longest.toNanos();
         int client = 0;
@@ -342,12 +352,6 @@ final class ProcessPlayer {
                         "lock " + (char) ('a' + each.getKey()) + " was not granted within " + ClientLog.ms(wait)
                                 + ", although the store was healthy and the lock had no holder"
                                 + (response == null ? "" : "; last result: " + response)));
-            }
-        }
-        // Release the final leases.
-        for (int i = 0; i < Scenario.CLIENTS; i++) {
-            if (response(processes.member(i).sendCommand("finish"), limit) == null) {
-                kill(i);
             }
         }
     }
