@@ -12,6 +12,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 
@@ -126,39 +127,33 @@ final class Timeline {
     private void hold(Event e) {
         Hold hold = holds.get(e.attempt());
         boolean done = e.outcome() == Outcome.DONE;
+        boolean acquires = Set.of(Op.ACQUIRE, Op.ADOPT, Op.AGAIN).contains(e.op());
+        if (acquires && done && e.leaseNanos() > 0 && e.token() > 0) {
+            if (hold == null) {
+                holds.put(e.attempt(), new Hold(e));
+            } else {
+                extend(hold, e);
+            }
+            Hold former = holds.get(e.other());
+            if (e.op() == Op.ADOPT && former != null) {
+                former.endsBy(e.invoked(), "taken over");
+            }
+        } else if (hold != null) {
+            update(hold, e);
+        }
+    }
+
+    private void update(Hold hold, Event e) {
         switch (e.op()) {
-            case ACQUIRE, ADOPT, AGAIN -> {
-                if (done && e.leaseNanos() > 0 && e.token() > 0) {
-                    if (hold == null) {
-                        holds.put(e.attempt(), new Hold(e));
-                    } else {
-                        extend(hold, e);
-                    }
-                    Hold former = holds.get(e.other());
-                    if (e.op() == Op.ADOPT && former != null) {
-                        former.endsBy(e.invoked(), "taken over");
-                    }
-                } else if (hold != null && e.outcome() == Outcome.REFUSED) {
+            case ACQUIRE, ADOPT, AGAIN, RENEW -> {
+                if (e.outcome() == Outcome.REFUSED) {
                     hold.endsBy(e.invoked(), "ended");
-                }
-            }
-            case RENEW -> {
-                if (hold != null && done) {
+                } else if (e.op() == Op.RENEW && e.outcome() == Outcome.DONE) {
                     extend(hold, e);
-                } else if (hold != null && e.outcome() == Outcome.REFUSED) {
-                    hold.endsBy(e.invoked(), "ended");
                 }
             }
-            case RELEASE -> {
-                if (hold != null) {
-                    hold.endsBy(e.invoked(), "released");
-                }
-            }
-            case LOST -> {
-                if (hold != null) {
-                    hold.endsBy(e.invoked(), "lost");
-                }
-            }
+            case RELEASE -> hold.endsBy(e.invoked(), "released");
+            case LOST -> hold.endsBy(e.invoked(), "lost");
             default -> {}
         }
     }
