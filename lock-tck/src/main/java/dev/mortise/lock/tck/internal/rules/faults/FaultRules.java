@@ -252,8 +252,6 @@ public final class FaultRules {
         }
         String prefix = settings.prefix() + UUID.randomUUID().toString().substring(0, 6) + "-";
         History history = playWithMarks(fault, prefix);
-        Set<StoreEvent> occurred = Set.of(fault == null ? StoreEvent.CLIENT_CRASH : fault.event());
-        List<Event> events = history.events();
         for (Finding finding : history.seen()) {
             // Omit the events of unrelated locks, which would hide the violation.
             String about = finding.name();
@@ -264,9 +262,22 @@ public final class FaultRules {
                             ? !e.name().matches(BACKGROUND_LOCKS)
                             : e.name().equals(about)));
         }
+        checkEachLock(fault, name, history);
+        tries.merge(Rule.R6_4, 1, Integer::sum);
+        if (fault == Fault.REQUESTS_LATE) {
+            tries.merge(Rule.R7_10, 1, Integer::sum);
+        }
+        if (fault != null) {
+            tries.merge(Rule.R6_8, 1, Integer::sum);
+            tries.merge(Rule.R6_5, 1, Integer::sum);
+        }
+    }
+
+    private void checkEachLock(@Nullable Fault fault, String name, History history) {
+        Set<StoreEvent> occurred = Set.of(fault == null ? StoreEvent.CLIENT_CRASH : fault.event());
         boolean exclusion = false;
         boolean tokens = false;
-        for (String lock : names(events)) {
+        for (String lock : names(history.events())) {
             History part = history.only(e -> e.name().equals(lock));
             Verdict verdict = Checker.check(
                     part,
@@ -293,14 +304,6 @@ public final class FaultRules {
                 exclusion |= two;
                 tokens |= smaller;
             }
-        }
-        tries.merge(Rule.R6_4, 1, Integer::sum);
-        if (fault == Fault.REQUESTS_LATE) {
-            tries.merge(Rule.R7_10, 1, Integer::sum);
-        }
-        if (fault != null) {
-            tries.merge(Rule.R6_8, 1, Integer::sum);
-            tries.merge(Rule.R6_5, 1, Integer::sum);
         }
     }
 
