@@ -2,7 +2,6 @@ package dev.mortise.lock.tck.internal.run;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.tck.internal.model.History.Finding;
-import dev.mortise.lock.tck.internal.model.Rule;
 import dev.mortise.lock.tck.internal.run.Findings.Failure;
 import dev.mortise.lock.tck.internal.scenario.Scenario;
 import dev.mortise.lock.tck.internal.scenario.Shrinker;
@@ -12,7 +11,6 @@ import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
-import java.util.function.Predicate;
 
 /** Replays the {@link Shrinker}'s candidates against the store, within one time budget for the whole run. */
 public final class FailureShrinker {
@@ -33,63 +31,79 @@ public final class FailureShrinker {
      * ends the search, and the origin of the result then says so.
      */
     public Failure shrink(Failure failure, boolean first) throws InterruptedException {
-        Rule rule = failure.finding().rule();
         if (failure.scenario().steps().isEmpty()) {
             return failure;
         }
-        Failure[] best = {failure};
-        int[] playsLeft = {first ? EXTRA_PLAYS : 0};
-        boolean[] unfinished = {false};
-        Set<List<Step>> tried = new HashSet<>();
         // The shared budget keeps a run with many failures short.
         Duration most = settings.delays().shrinking(failure.byProcesses());
         Duration left = settings.delays().shrinking().minus(shrinking);
         long began = System.nanoTime();
         long until = began + (left.compareTo(most) < 0 ? left : most).toNanos();
-        Predicate<Scenario> fails = candidate -> {
-            for (int i = 0; i < (settings.clock().isVirtual() || failure.byProcesses() ? 1 : 2); i++) {
-                if (!settings.clock().isVirtual() && System.nanoTime() > until) {
-                    if (tried.contains(candidate.steps())) {
-                        return false;
-                    }
-                    if (playsLeft[0]-- <= 0) {
-                        unfinished[0] = true;
-                        return false;
-                    }
-                }
-                tried.add(candidate.steps());
-                try {
-                    Judge.Played played = runner.again(candidate, failure);
-                    for (Finding finding : played.verdict().findings()) {
-                        if (finding.rule() == rule) {
-                            best[0] = new Failure(
-                                    candidate, failure.lease(), finding, played.history(), failure.byProcesses());
-                            return true;
-                        }
-                    }
-                } catch (IOException | LockStoreException e) {
-                    // The client processes cannot start; the failure found so far still stands.
-                    unfinished[0] = true;
-                    return false;
-                } catch (InterruptedException e) {
-                    Thread.currentThread().interrupt();
-                    return false;
-                }
-            }
-            return false;
-        };
+        Search search = new Search(failure, until, first ? EXTRA_PLAYS : 0);
         long halfTime = began + (until - began) / 2;
-        Shrinker.shrink(failure.scenario(), fails, () -> !settings.clock().isVirtual() && System.nanoTime() > halfTime);
+        Shrinker.shrink(
+                failure.scenario(), search::fails, () -> !settings.clock().isVirtual() && System.nanoTime() > halfTime);
         shrinking = shrinking.plus(Duration.ofNanos(System.nanoTime() - began));
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
 
-        Failure last = best[0];
+        Failure last = search.best;
         String mark = last.equals(failure) ? ", not shrunk" : ", not shrunk completely";
         Scenario marked = new Scenario(
-                failure.scenario().origin() + (unfinished[0] ? mark : ""),
+                failure.scenario().origin() + (search.unfinished ? mark : ""),
                 last.scenario().steps());
         return new Failure(marked, last.lease(), last.finding(), last.history(), last.byProcesses());
+    }
+
+    private final class Search {
+        private final Failure failure;
+        private final long until;
+        private final Set<List<Step>> tried = new HashSet<>();
+        private int extraPlays;
+        Failure best;
+        boolean unfinished;
+
+        Search(Failure failure, long until, int extraPlays) {
+            this.failure = failure;
+            this.until = until;
+            this.extraPlays = extraPlays;
+            best = failure;
+        }
+
+        boolean fails(Scenario candidate) {
+            int plays = settings.clock().isVirtual() || failure.byProcesses() ? 1 : 2;
+            try {
+                for (int i = 0; i < plays && mayPlay(candidate); i++) {
+                    tried.add(candidate.steps());
+                    Judge.Played played = runner.again(candidate, failure);
+                    for (Finding finding : played.verdict().findings()) {
+                        if (finding.rule() == failure.finding().rule()) {
+                            best = new Failure(
+                                    candidate, failure.lease(), finding, played.history(), failure.byProcesses());
+                            return true;
+                        }
+                    }
+                }
+            } catch (IOException | LockStoreException e) {
+                // The client processes cannot start; the failure found so far still stands.
+                unfinished = true;
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+            }
+            return false;
+        }
+
+        /** After the time limit, only a new candidate gets one of the extra plays. */
+        private boolean mayPlay(Scenario candidate) {
+            if (settings.clock().isVirtual() || System.nanoTime() <= until) {
+                return true;
+            }
+            if (tried.contains(candidate.steps())) {
+                return false;
+            }
+            unfinished |= extraPlays <= 0;
+            return extraPlays-- > 0;
+        }
     }
 }
