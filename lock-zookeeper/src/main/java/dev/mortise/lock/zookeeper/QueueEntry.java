@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.apache.zookeeper.KeeperException.Code;
 import org.apache.zookeeper.data.Stat;
+import org.jspecify.annotations.Nullable;
 
 /**
  * One claim's node in the queue of a name, during one acquire: creating it, finding it after a lost response, and
@@ -67,6 +68,44 @@ final class QueueEntry {
 
     boolean join(Deadline until) throws StoreFailure, InterruptedException {
         Session session = sessions.sessionFor(leaseNanos, state.pathBytes(), until);
+        Creation creation = createNode(session, until);
+        Reply made = creation.made();
+        CompletableFuture<Reply> list = creation.list();
+        if (made.is(Code.SESSIONEXPIRED)) {
+            sessions.requireOpen();
+            return false; // The node ended with its session, or was never created.
+        }
+        if (made.isRetryable()) {
+            // The node may exist, so look for it instead of creating a second one.
+            return find(session, until) && confirm(session, until);
+        }
+        String path = made.path();
+        if (!made.isOk() || path == null) {
+            throw Failures.ofCode(made.code(), state.container());
+        }
+        sent = made.sent();
+        state.setNode(path);
+        Stat stat = made.stat();
+        if (stat == null) {
+            return confirm(session, until);
+        }
+        state.confirmToken(stat.getCzxid());
+        if (list == null) {
+            // The container was created together with the node, so no node is ahead.
+            queue = List.of(StoredLayout.last(path));
+            return true;
+        }
+        Reply children = await(session, list, until);
+        if (children.isRetryable()) {
+            children = sessions.sendWithRetries(session, () -> session.children(state.container()), until);
+        }
+        return updateQueue(children);
+    }
+
+    /** {@code list} is the read of the queue, or null if the container was created too. */
+    private record Creation(Reply made, @Nullable CompletableFuture<Reply> list) {}
+
+    private Creation createNode(Session session, Deadline until) throws StoreFailure, InterruptedException {
         CompletableFuture<Reply> create;
         CompletableFuture<Reply> list = null;
         synchronized (state) {
@@ -97,35 +136,7 @@ final class QueueEntry {
                 made = await(session, create, until);
             }
         }
-        if (made.is(Code.SESSIONEXPIRED)) {
-            sessions.requireOpen();
-            return false; // The node ended with its session, or was never created.
-        }
-        if (made.isRetryable()) {
-            // The node may exist, so look for it instead of creating a second one.
-            return find(session, until) && confirm(session, until);
-        }
-        String path = made.path();
-        if (!made.isOk() || path == null) {
-            throw Failures.ofCode(made.code(), state.container());
-        }
-        sent = made.sent();
-        state.setNode(path);
-        Stat stat = made.stat();
-        if (stat == null) {
-            return confirm(session, until);
-        }
-        state.confirmToken(stat.getCzxid());
-        if (list == null) {
-            // The container was created together with the node, so no node is ahead.
-            queue = List.of(StoredLayout.last(path));
-            return true;
-        }
-        Reply children = await(session, list, until);
-        if (children.isRetryable()) {
-            children = sessions.sendWithRetries(session, () -> session.children(state.container()), until);
-        }
-        return updateQueue(children);
+        return new Creation(made, list);
     }
 
     /** Whether the node from an earlier acquire by the same owner still exists. */
