@@ -82,18 +82,10 @@ final class QueueWait {
             if (ahead.isEmpty()) {
                 return Attempt.granted(entry.granted(session));
             }
-            String before = ahead.get(ahead.size() - 1);
             if (end.isOver()) {
                 return refused();
             }
-            boolean all = ahead.size() <= Predecessors.MAX_WATCHED;
-            Predecessors watched = new Predecessors(
-                    path,
-                    (all ? ahead : List.of(before))
-                            .stream()
-                                    .map(name -> state.container() + "/" + name)
-                                    .toList(),
-                    all);
+            Predecessors watched = toWatch(path, ahead);
             if (!awaitPredecessors(session, watched)) {
                 return session.state().isDead() ? null : refused();
             }
@@ -106,6 +98,13 @@ final class QueueWait {
                 return null;
             }
         }
+    }
+
+    private Predecessors toWatch(String path, List<String> ahead) {
+        boolean all = ahead.size() <= Predecessors.MAX_WATCHED;
+        List<String> names = all ? ahead : List.of(ahead.get(ahead.size() - 1));
+        return new Predecessors(
+                path, names.stream().map(name -> state.container() + "/" + name).toList(), all);
     }
 
     /** A refusal may be returned only after the node is deleted. */
@@ -159,18 +158,8 @@ final class QueueWait {
                     nextCheck = Deadline.after(CHECK_INTERVAL_NANOS);
                     check(session, ahead);
                 }
-                try {
-                    // Wake up regularly to check the session.
-                    ahead.ready.get(
-                            Math.min(
-                                    left,
-                                    Math.max(50_000_000, Math.min(1_000_000_000, session.grantedLeaseNanos() / 4))),
-                            TimeUnit.NANOSECONDS);
+                if (awaitBriefly(session, ahead, left)) {
                     return true;
-                } catch (TimeoutException e) {
-                    // The loop repeats its checks.
-                } catch (ExecutionException e) {
-                    throw new IllegalStateException(e);
                 }
             }
         } finally {
@@ -178,6 +167,19 @@ final class QueueWait {
             if (watched && !ahead.ready.isDone()) {
                 ahead.left().forEach(path -> session.removeWatch(path, ahead));
             }
+        }
+    }
+
+    /** Returns false after a short time, so that the caller checks the session. */
+    private static boolean awaitBriefly(Session session, Predecessors ahead, long left) throws InterruptedException {
+        long sliceNanos = Math.max(50_000_000, Math.min(1_000_000_000, session.grantedLeaseNanos() / 4));
+        try {
+            ahead.ready.get(Math.min(left, sliceNanos), TimeUnit.NANOSECONDS);
+            return true;
+        } catch (TimeoutException e) {
+            return false;
+        } catch (ExecutionException e) {
+            throw new IllegalStateException(e);
         }
     }
 
