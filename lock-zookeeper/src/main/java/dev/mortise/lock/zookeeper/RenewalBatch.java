@@ -37,35 +37,11 @@ final class RenewalBatch {
     Renewal renew(Collection<Grant> grants) {
         List<Grant> live = new ArrayList<>();
         List<Grant> ended = new ArrayList<>();
-        Map<Session, Batch> batches = new LinkedHashMap<>();
         Map<Grant, ClaimState> expired = new LinkedHashMap<>();
         if (sessions.isClosed()) {
             throw settings.failed("renew", "", StoreFailure.closed());
         }
-        long now = settings.context().nanoTime();
-        for (Grant grant : grants) {
-            ClaimState state = claims.get(grant.owner());
-            if (state == null || !state.claim().equals(grant.claim())) {
-                ended.add(grant);
-                continue;
-            }
-            synchronized (state) {
-                Session session = state.session();
-                state.expireIfDue(now);
-                if (session == null || !state.holds(grant)) {
-                    ended.add(grant);
-                } else if (session.state().isExpired()) {
-                    claims.drop(state);
-                    ended.add(grant);
-                } else if (state.isOver()) {
-                    expired.put(grant, state);
-                } else {
-                    Batch batch = batches.computeIfAbsent(session, unused -> new Batch(session, expired));
-                    batch.grants.add(grant);
-                    batch.states.add(state);
-                }
-            }
-        }
+        Map<Session, Batch> batches = triage(grants, ended, expired);
         batches.values().forEach(Batch::send);
         Deadline limit = Deadline.after(settings.callTimeout());
         boolean interrupted = false;
@@ -89,6 +65,36 @@ final class RenewalBatch {
                     Failures.noResponse("no answer in time"));
         }
         return Renewal.of(live, ended);
+    }
+
+    /** Sets the ended and the expired grants aside, and returns those to renew. */
+    private Map<Session, Batch> triage(Collection<Grant> grants, List<Grant> ended, Map<Grant, ClaimState> expired) {
+        long now = settings.context().nanoTime();
+        Map<Session, Batch> batches = new LinkedHashMap<>();
+        for (Grant grant : grants) {
+            ClaimState state = claims.get(grant.owner());
+            if (state == null || !state.claim().equals(grant.claim())) {
+                ended.add(grant);
+                continue;
+            }
+            synchronized (state) {
+                Session session = state.session();
+                state.expireIfDue(now);
+                if (session == null || !state.holds(grant)) {
+                    ended.add(grant);
+                } else if (session.state().isExpired()) {
+                    claims.drop(state);
+                    ended.add(grant);
+                } else if (state.isOver()) {
+                    expired.put(grant, state);
+                } else {
+                    Batch batch = batches.computeIfAbsent(session, unused -> new Batch(session, expired));
+                    batch.grants.add(grant);
+                    batch.states.add(state);
+                }
+            }
+        }
+        return batches;
     }
 
     /** An expired claim counts as ended only once its node is deleted. */
