@@ -161,28 +161,7 @@ final class ZooKeeperBackend implements LockBackend {
             Session session =
                     sessions.sessionFor(Math.max(settings.shortest(), TimeUnit.SECONDS.toNanos(10)), 1, limit);
             try {
-                while (true) {
-                    CompletableFuture<Reply> sync = session.sync(container);
-                    Reply children = limit.get(session.children(container));
-                    Reply synced = limit.get(sync);
-                    // Without the sync, the server may not have seen the holder yet.
-                    Reply list = synced.isOk() ? children : synced;
-                    String first = list.isOk() ? StoredLayout.first(list.children()) : null;
-                    if (list.is(Code.NONODE) || (list.isOk() && first == null)) {
-                        return Optional.empty();
-                    }
-                    Reply node = first == null ? list : limit.get(session.read(container + "/" + first));
-                    Stat stat = node.stat();
-                    if (first != null && node.isOk() && stat != null) {
-                        return Optional.of(Listing.holder(first, stat, node.data()));
-                    }
-                    if (!node.is(Code.NONODE) && !node.isRetryable()) {
-                        throw Failures.ofCode(node.code(), container);
-                    }
-                    if (!node.is(Code.NONODE)) {
-                        session.state().awaitConnected(Math.min(Math.max(1, limit.left()), 100_000_000));
-                    }
-                }
+                return readHolder(session, container, limit);
             } finally {
                 session.removeUser(1);
             }
@@ -193,6 +172,32 @@ final class ZooKeeperBackend implements LockBackend {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw settings.failed("read the holder of", name, Failures.noResponse("interrupted"));
+        }
+    }
+
+    private static Optional<Holder> readHolder(Session session, String container, Deadline limit)
+            throws StoreFailure, InterruptedException, TimeoutException {
+        while (true) {
+            CompletableFuture<Reply> sync = session.sync(container);
+            Reply children = limit.get(session.children(container));
+            Reply synced = limit.get(sync);
+            // Without the sync, the server may not have seen the holder yet.
+            Reply list = synced.isOk() ? children : synced;
+            String first = list.isOk() ? StoredLayout.first(list.children()) : null;
+            if (list.is(Code.NONODE) || (list.isOk() && first == null)) {
+                return Optional.empty();
+            }
+            Reply node = first == null ? list : limit.get(session.read(container + "/" + first));
+            Stat stat = node.stat();
+            if (first != null && node.isOk() && stat != null) {
+                return Optional.of(Listing.holder(first, stat, node.data()));
+            }
+            if (!node.is(Code.NONODE) && !node.isRetryable()) {
+                throw Failures.ofCode(node.code(), container);
+            }
+            if (!node.is(Code.NONODE)) {
+                session.state().awaitConnected(Math.min(Math.max(1, limit.left()), 100_000_000));
+            }
         }
     }
 
