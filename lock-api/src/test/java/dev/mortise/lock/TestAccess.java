@@ -1,6 +1,7 @@
 package dev.mortise.lock;
 
 import dev.mortise.lock.internal.engine.ApiAccess;
+import dev.mortise.lock.internal.engine.Workers;
 import java.util.Optional;
 import org.assertj.core.util.introspection.FieldSupport;
 
@@ -12,6 +13,10 @@ public final class TestAccess {
 
     public static Optional<Loss> lossOf(Lease lease) {
         return lease.control().loss();
+    }
+
+    public static LockClient.Builder workers(LockClient.Builder builder, Workers workers) {
+        return builder.workers(workers);
     }
 
     /** Reads a private field, or a path of them such as {@code engine.waiters}. */
