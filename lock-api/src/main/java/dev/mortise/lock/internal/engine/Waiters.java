@@ -27,7 +27,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The pending acquires of one client. Each name has a FIFO queue, whose head alone calls the store; an acquire without
- * patience bypasses it. {@link Throttle} bounds the requests of all names together. Guarded by the engine's mutex.
+ * patience bypasses it. {@link Throttle} bounds the requests of all names together, and {@link Verdicts} decides what a
+ * wait that has run out reports. Guarded by the engine's mutex.
  */
 final class Waiters {
     private final Map<String, LinkedHashSet<Waiter>> queues = new HashMap<>();
@@ -38,15 +39,12 @@ final class Waiters {
 
     private long lastWaiterNumber;
 
-    /** When the store last responded to an acquire. */
-    private long respondedAt;
-
     private final EngineContext context;
     private final Undos undos;
     private final HoldTable holds;
     private final Outages outages;
     private final Throttle throttle;
-    private final Doubts doubts = new Doubts();
+    private final Verdicts verdicts;
 
     /** Of the requests that could not wait for a lock. */
     private final ResponseTime recent = new ResponseTime();
@@ -60,7 +58,14 @@ final class Waiters {
         outages = new Outages(context, undos);
         throttle = new Throttle(context);
         idle = new IdleReset(context.callTimeout(), context::now, recent::reset);
-        respondedAt = context.now();
+        verdicts = new Verdicts(
+                context,
+                holds,
+                undos,
+                outages,
+                throttle,
+                this::head,
+                (waiter, failure) -> finish(waiter, Optional.empty(), failure));
     }
 
     /**
@@ -133,7 +138,7 @@ final class Waiters {
             LinkedHashSet<Waiter> queue = queues.computeIfAbsent(name, n -> new LinkedHashSet<>());
             queue.add(waiter);
             if (isOwn) {
-                doubts.holderSeen(name, lastWaiterNumber);
+                verdicts.arrivedDuringOwnHold(waiter);
             }
             if (patience > Nanos.of(options.lease()) && waiter.runsOwnCalls()) {
                 waiter.watchForSelfDeadlock(() -> holds.ownHold(name));
@@ -149,54 +154,10 @@ final class Waiters {
         }
     }
 
-    /** Ends a wait that never reached the head of its queue. It must not report an unavailable store as "held". */
     private void timedOutInQueue(Waiter waiter, Set<Waiter> queue) {
-        Throwable failure = outages.lastFailure(waiter.name());
         queue.remove(waiter);
         unqueued.add(waiter);
-        Waiter head = queue.iterator().next();
-        boolean sawHolder = head.isRetrying() || doubts.sawHolder(waiter) || head.waitsForHolder(context.now());
-        if (holds.ownHold(waiter.name()) != null) {
-            finish(waiter, Optional.empty(), null);
-        } else if (failure == null && throttle.hasBacklog() && isKnownHeld(head)) {
-            // A check for each of thousands of waits would bypass the throttle.
-            finish(waiter, Optional.empty(), null);
-        } else if (failure == null && context.outageLimit() > 0) {
-            // The head may be blocked in a call, or pausing after an old response.
-            if (!sawHolder) {
-                doubts.add(waiter);
-            }
-            outages.check(waiter.name(), (held, found) -> {
-                if (sawHolder || held || found != null) {
-                    finish(waiter, Optional.empty(), found);
-                } else if (waiter.state() != Waiter.State.DONE) {
-                    // Only this response shows that a blocked head waits for the lock, and not for a silent store.
-                    doubt(waiter);
-                }
-            });
-        } else if (failure == null && !sawHolder && head.isDeferred()) {
-            doubt(waiter);
-        } else {
-            finish(waiter, Optional.empty(), failure);
-        }
-    }
-
-    /** Waits for the head's result, for at most the call timeout. */
-    private void doubt(Waiter waiter) {
-        doubts.add(waiter);
-        waiter.awaitHead();
-        waiter.setAlarm(waiter.end() + context.callTimeout(), () -> {
-            Waiter head = head(waiter.name());
-            boolean waitsInStore = head != null && head.mayWaitInStore(context.now());
-            finish(waiter, Optional.empty(), waitsInStore ? null : neverSent(waiter));
-        });
-    }
-
-    private void holderSeen(String name) {
-        if (queues.containsKey(name)) {
-            doubts.holderSeen(name, lastWaiterNumber);
-        }
-        doubts.settle(name).forEach(waiter -> finish(waiter, Optional.empty(), null));
+        verdicts.ranOutBehind(waiter, queue.iterator().next());
     }
 
     /**
@@ -252,7 +213,7 @@ final class Waiters {
             // A retry gives up earlier, because it has a result, which a request that is cut off would turn into an
             // error.
             long grace = waiter.isRetrying() ? context.callTimeout() / 2 : context.callTimeout();
-            waiter.defer(request, waiter.end() + grace, () -> timedOutInThrottle(waiter));
+            waiter.defer(request, waiter.end() + grace, () -> verdicts.ranOutInThrottle(waiter));
         }
     }
 
@@ -261,7 +222,7 @@ final class Waiters {
         waiter.admit(request);
         if (late && waiter.end() + context.callTimeout() - context.now() < recent.reserve(context.callTimeout())) {
             waiter.freeSlot();
-            timedOutInThrottle(waiter);
+            verdicts.ranOutInThrottle(waiter);
             return;
         }
         Claim claim = send(waiter, request.mayBlock());
@@ -269,29 +230,6 @@ final class Waiters {
             // The time in the throttle counts toward the call timeout.
             watchForHang(waiter, claim, waiter.end() + context.callTimeout());
         }
-    }
-
-    /** Ends a wait whose last request was not sent. It must not report an unavailable store as "held". */
-    private void timedOutInThrottle(Waiter waiter) {
-        Throwable failure = outages.lastFailure(waiter.name());
-        if (failure == null && !isKnownHeld(waiter)) {
-            failure = neverSent(waiter);
-        }
-        finish(waiter, Optional.empty(), failure);
-    }
-
-    private LockStoreException neverSent(Waiter waiter) {
-        return LockStoreException.transientFailure(
-                context.store(),
-                "acquire of '" + Claim.printable(waiter.name()) + "' timed out behind this client's other requests",
-                "check that the store responds, or allow more patience; nothing was acquired",
-                /* mayHaveTakenEffect= */ false,
-                null);
-    }
-
-    /** Whether the last refusal may stand in for another request, because the store still responds. */
-    private boolean isKnownHeld(Waiter head) {
-        return head.isRetrying() && context.now() - respondedAt < context.callTimeout();
     }
 
     private Claim send(Waiter waiter, boolean mayBlock) {
@@ -303,9 +241,7 @@ final class Waiters {
         context.events().attempted(claim, waiter.isQueued() ? retried : null);
         // A retry does not block in the store, because only a response shows that the outage is over.
         Duration patience = retried == null ? left : Duration.ZERO;
-        // A failed attempt that is not undone yet may be the holder that refuses this one.
-        Throwable ownFailure =
-                waiter.isQueued() && !waiter.isUnlimited() && undos.mayBlock(claim.name()) ? retried : null;
+        Throwable ownFailure = verdicts.failureDespiteRefusal(waiter);
         long sent = context.now();
         boolean sampled = patience.isZero() && waiter.isAsync();
         if (sampled) {
@@ -374,7 +310,7 @@ final class Waiters {
     void grant(Waiter waiter, Hold hold) {
         assert context.holdsMutex();
         waiter.grant(hold);
-        holderSeen(waiter.name());
+        verdicts.holderSeen(waiter.name(), lastWaiterNumber);
         finish(waiter, Optional.of(holds.add(hold, hold.acquiredAt() - waiter.start())), null);
     }
 
@@ -448,7 +384,7 @@ final class Waiters {
             if (failure != null) {
                 onFailure(waiter, claim, failure);
             } else {
-                respondedAt = context.now();
+                verdicts.storeResponded();
                 outages.responded(waiter.name());
                 Objects.requireNonNull(attempt)
                         .grant()
@@ -503,7 +439,7 @@ final class Waiters {
 
     /** {@code held} is the store's refusal, or null after a grant that was of no use. */
     private void onRefusal(Waiter waiter, Claim claim, @Nullable Attempt held) {
-        holderSeen(waiter.name());
+        verdicts.holderSeen(waiter.name(), lastWaiterNumber);
         if (waiter.state() == Waiter.State.DONE) {
             return;
         }
@@ -541,7 +477,7 @@ final class Waiters {
     }
 
     private void retry(Waiter head, Throwable failure) {
-        doubts.settle(head.name()).forEach(waiter -> finish(waiter, Optional.empty(), failure));
+        verdicts.headFailed(head.name(), failure);
         head.pauseUntil(outages.failed(head.name(), failure), () -> sendOrPark(head));
         List<Waiter> queue = new ArrayList<>(Objects.requireNonNull(queues.get(head.name())));
         // Iterates from the back, so that no waiter that is about to give up becomes the head and sends a request.
@@ -574,34 +510,17 @@ final class Waiters {
         }
         boolean wasSent = !waiter.isDeferred();
         waiter.finish(failure);
-        doubts.remove(waiter);
+        verdicts.forget(waiter);
         if (!unqueued.remove(waiter) && waiter.isQueued()) {
             leaveQueue(waiter);
             if (!queues.containsKey(waiter.name())) {
-                for (Waiter behind : doubts.settle(waiter.name())) {
-                    lastHeadLeft(behind, wasSent, failure);
-                }
+                verdicts.lastHeadLeft(waiter.name(), wasSent, failure);
             }
         }
         if (failure != null) {
             waiter.done().completeExceptionally(failure);
         } else {
             waiter.done().complete(lease);
-        }
-    }
-
-    /**
-     * Ends a wait in doubt, because no request is left whose result it could share. A cancelled head says nothing about
-     * the store, so a check in progress decides whether that is silent.
-     */
-    private void lastHeadLeft(Waiter behind, boolean wasSent, @Nullable Throwable failure) {
-        boolean failed = failure != null && !(failure instanceof InterruptedException);
-        Runnable end = () -> finish(behind, Optional.empty(), wasSent && !failed ? null : neverSent(behind));
-        if (failed || behind.awaitsHead()) {
-            end.run();
-        } else {
-            // This joins the waiter's own check, whose callback runs first and reports a holder or a failure.
-            outages.check(behind.name(), (held, found) -> end.run());
         }
     }
 
@@ -615,7 +534,6 @@ final class Waiters {
         if (queue.isEmpty()) {
             queues.remove(waiter.name());
             outages.forget(waiter.name());
-            doubts.forget(waiter.name());
         } else if (wasHead && !context.isClosed()) {
             Waiter head = queue.iterator().next();
             head.cancelAlarm();

@@ -15,8 +15,8 @@ public final class EngineContents {
      * call that never returns, for a close to abort.
      */
     private static final List<String> BOOKKEEPING = List.of(
-            "waiters.doubts.lastWitness",
-            "waiters.doubts.inDoubt",
+            "waiters.verdicts.doubts.lastWitness",
+            "waiters.verdicts.doubts.inDoubt",
             "waiters.outages.outages",
             "waiters.outages.checks",
             "waiters.throttle.firsts",

@@ -32,6 +32,7 @@ class EngineLayersTest {
             List.of("Undos", "Patience", "Marks", "LeaseLog", "Throttle"),
             List.of("HoldTable", "Waiter"),
             List.of("Outages", "Doubts"),
+            List.of("Verdicts"),
             List.of("Waiters", "Adoption", "Detachment"),
             List.of("Shutdown"),
             List.of("Engine"),
