@@ -1,5 +1,6 @@
 package dev.mortise.lock;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.engine.SystemTime;
 import dev.mortise.lock.spi.Attempt;
@@ -16,12 +17,14 @@ import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.EnumSet;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -34,22 +37,13 @@ import org.jspecify.annotations.Nullable;
 public final class InMemoryBackend implements LockBackend {
     private static final Duration PAUSE = Duration.ofMillis(10);
 
-    private static final Guarantees GUARANTEES = Guarantees.builder(Consistency.BEST_EFFORT)
-            // The other events need a server, a connection or a wall clock.
-            .exclusionSurvives(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH)
-            .tokensSurvive(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH)
-            .leases(Duration.ofMillis(10), Duration.ofDays(365), Duration.ofMillis(1))
-            .freedWithin(lease -> lease)
-            .outlivesClient(true)
-            .marks(true)
-            .lists(true)
-            .build();
-
     private final TimeSource time;
     private final boolean clockTokens;
     private final Map<String, Entry> live = new HashMap<>();
     private final Map<String, Long> tokens = new HashMap<>(); // Kept after a release, so that tokens grow.
     private final Map<String, Mark> marks = new HashMap<>();
+    private volatile Guarantees guarantees = declare(Consistency.BEST_EFFORT);
+    private boolean available = true;
 
     private record Entry(String owner, long token, long leaseNanos, long end) {
         Holder holder(long now) {
@@ -82,9 +76,56 @@ public final class InMemoryBackend implements LockBackend {
         return new InMemoryBackend(new SystemTime(), true);
     }
 
+    /**
+     * Makes this store declare the consistency that these stakes need, and the events which that requires, so that {@link
+     * LockStores} chooses it in a test. Its locks still stay in this process. Call this before you build a client, which
+     * reads the guarantees once.
+     *
+     * @return this store
+     */
+    @CanIgnoreReturnValue
+    public InMemoryBackend standInFor(Stakes stakes) {
+        guarantees = declare(stakes.least());
+        return this;
+    }
+
+    private static Guarantees declare(Consistency consistency) {
+        // The other events need a server, a connection or a wall clock.
+        Set<StoreEvent> events = EnumSet.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH);
+        events.addAll(consistency.requiredEvents());
+        return Guarantees.builder(consistency)
+                .exclusionSurvives(events.toArray(StoreEvent[]::new))
+                .tokensSurvive(events.toArray(StoreEvent[]::new))
+                .leases(Duration.ofMillis(10), Duration.ofDays(365), Duration.ofMillis(1))
+                .freedWithin(lease -> lease)
+                .outlivesClient(true)
+                .marks(true)
+                .lists(true)
+                .build();
+    }
+
+    /**
+     * Begins or ends an outage. While the store is unavailable, every request throws a transient {@link LockStoreException}
+     * and has no effect. The store keeps its data, claims still expire, and {@link #evict} still works.
+     */
+    public synchronized void setAvailable(boolean available) {
+        this.available = available;
+    }
+
+    private void requireAvailable(String operation) {
+        if (!available) {
+            throw LockStoreException.transientFailure(
+                    toString(),
+                    operation + ": the store is unavailable",
+                    "end the outage with setAvailable(true)",
+                    /* mayHaveTakenEffect= */ false,
+                    null);
+        }
+    }
+
     @Override
     public Guarantees guarantees() {
-        return GUARANTEES;
+        return guarantees;
     }
 
     private @Nullable Entry live(String name, long now) {
@@ -109,6 +150,7 @@ public final class InMemoryBackend implements LockBackend {
 
     @Override
     public synchronized Attempt acquire(Claim claim, Duration patience) {
+        requireAvailable("acquire");
         long now = time.nanoTime();
         Entry entry = live(claim.name(), now);
         if (entry == null) {
@@ -122,6 +164,7 @@ public final class InMemoryBackend implements LockBackend {
 
     @Override
     public synchronized Renewal renew(Collection<Grant> grants) {
+        requireAvailable("renew");
         long now = time.nanoTime();
         List<Grant> renewed = new ArrayList<>();
         List<Grant> ended = new ArrayList<>();
@@ -139,12 +182,14 @@ public final class InMemoryBackend implements LockBackend {
 
     @Override
     public synchronized boolean release(Claim claim) {
+        requireAvailable("release");
         Entry entry = live(claim.name(), time.nanoTime());
         return entry != null && entry.owner.equals(claim.owner()) && live.remove(claim.name(), entry);
     }
 
     @Override
     public synchronized Optional<Grant> adopt(Grant held, Claim heir) {
+        requireAvailable("adopt");
         long now = time.nanoTime();
         Entry entry = live(heir.name(), now);
         if (entry == null) {
@@ -161,6 +206,7 @@ public final class InMemoryBackend implements LockBackend {
 
     @Override
     public synchronized Optional<Holder> holder(String name) {
+        requireAvailable("read the holder");
         long now = time.nanoTime();
         Entry entry = live(name, now);
         return entry == null ? Optional.empty() : Optional.of(entry.holder(now));
@@ -168,6 +214,7 @@ public final class InMemoryBackend implements LockBackend {
 
     @Override
     public synchronized Map<String, Holder> holders(String prefix, int limit) {
+        requireAvailable("list the locks");
         long now = time.nanoTime();
         Map<String, Holder> found = new HashMap<>();
         live.forEach((name, entry) -> {
@@ -180,6 +227,7 @@ public final class InMemoryBackend implements LockBackend {
 
     @Override
     public synchronized OptionalLong advance(Claim by, long from, long to) {
+        requireAvailable("read or set a mark");
         Mark mark = marks.getOrDefault(by.name(), new Mark("", 0));
         if (!mark.owner.equals(by.owner())) {
             if (mark.value > from) {

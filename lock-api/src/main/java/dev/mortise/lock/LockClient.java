@@ -110,6 +110,11 @@ public final class LockClient implements AutoCloseable {
     }
 
     /** Returns a builder of a client for the store at this URI. */
+    public static Builder builder(String uri) {
+        return builder(uri, Map.of());
+    }
+
+    /** As {@link #builder(String)}, with options in addition to those in the URI. */
     public static Builder builder(String uri, Map<String, String> options) {
         return builderFor(new StoreAddress(uri, options, Providers.find()));
     }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.spi.Claim;
+import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.TestProviders;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -96,7 +97,7 @@ class LockClientOptionsTest {
 
     @Test
     void builderOverridesTheUri() throws InterruptedException {
-        try (LockClient client = LockClient.builder("quorum://h?lease=1m&label=uri", Map.of())
+        try (LockClient client = LockClient.builder("quorum://h?lease=1m&label=uri")
                 .lease(Duration.ofMinutes(2))
                 .label("builder")
                 .callTimeout(Duration.ofSeconds(2))
@@ -396,7 +397,7 @@ class LockClientOptionsTest {
         assertThatThrownBy(() -> builder().label(null)).isInstanceOf(NullPointerException.class);
         assertThatThrownBy(() -> builder().time(null)).isInstanceOf(NullPointerException.class);
         assertThatThrownBy(() -> builder().listener(null)).isInstanceOf(NullPointerException.class);
-        assertThatThrownBy(() -> LockClient.builder(null)).isInstanceOf(NullPointerException.class);
+        assertThatThrownBy(() -> LockClient.builder((LockBackend) null)).isInstanceOf(NullPointerException.class);
         assertThatThrownBy(() -> LockClient.connect(null)).isInstanceOf(NullPointerException.class);
     }
 }

@@ -3,11 +3,16 @@ package dev.mortise.examples;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import dev.mortise.lock.DistributedLock;
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.LockStores;
+import dev.mortise.lock.Stakes;
 import dev.mortise.lock.VirtualTime;
 import dev.mortise.lock.spi.Holder;
 import java.time.Duration;
@@ -127,6 +132,18 @@ class UsingTest {
             store.evict("report"); // as a failover would
             time.advance(Duration.ofSeconds(11)); // the next renewal finds out
             assertThrows(LeaseLostException.class, lease::ensureHeld);
+        }
+    }
+
+    @Test
+    void aStoreOfHighStakesIsDown() throws Exception {
+        InMemoryBackend store = new InMemoryBackend().standInFor(Stakes.HIGH);
+        try (LockStores stores = LockStores.of(LockClient.builder(store).build())) {
+            DistributedLock payout = stores.at(Stakes.HIGH).lock("payout");
+            store.setAvailable(false);
+            assertThrows(LockStoreException.class, () -> payout.tryRun(lease -> {}));
+            store.setAvailable(true);
+            assertTrue(payout.tryRun(lease -> {}));
         }
     }
 }

@@ -35,7 +35,7 @@ import java.util.stream.Stream;
  * <pre>{@code
  * LockMetrics metrics = new LockMetrics();
  * metrics.bindTo(registry);
- * LockClient locks = LockClient.builder(uri, Map.of()).listener(metrics).build();
+ * LockClient locks = LockClient.builder(uri).listener(metrics).build();
  * }</pre>
  *
  * <ul>
