@@ -1,4 +1,4 @@
-# What ./verify prints about a Maven run. It sources this file, and sets $log, $started, $tier, $seeds, $module and $plain.
+# What ./verify prints about a Maven run. It sources this file, and sets $log, $started, $level, $seeds, $module and $plain.
 
 # Reads Maven's output, and prints a line when a module starts and when its tests have ended.
 progress() {
@@ -92,7 +92,7 @@ list_failures() {
         folder=$(find . -name target -prune -o -path "*/src/test/java/$(echo "$class" | tr . /).java" -print |
             sed -n '1s|^\./\(.*\)/src/test/.*|\1|p')
         printf '  %s\n    %s\n' "${class##*.}${tests:+: $tests}" \
-            "mvn package ${tier:+-P$tier }$seeds-pl $folder -am ${module:+-Dmortise.only=$module }-Dtest=$class -Dsurefire.failIfNoSpecifiedTests=false"
+            "mvn package ${level:+-P$level }$seeds-pl $folder -am ${module:+-Dmortise.only=$module }-Dtest=$class -Dsurefire.failIfNoSpecifiedTests=false"
     done
 }
 

@@ -20,7 +20,7 @@ jobs:
       fail-fast: false
       matrix:
         java: ["17", "25"]
-    uses: ./.github/workflows/tier.yml
+    uses: ./.github/workflows/level.yml
     with:
       java: ${{ matrix.java }}
 
@@ -48,12 +48,12 @@ jobs:
           - integrations/lock-spring-integration
           - integrations/lock-spring-boot-starter
           - integrations/acceptance
-    uses: ./.github/workflows/tier.yml
+    uses: ./.github/workflows/level.yml
     with:
       arguments: --faults ${{ matrix.module }}
 
   thorough:
     if: github.event_name != 'pull_request'
-    uses: ./.github/workflows/tier.yml
+    uses: ./.github/workflows/level.yml
     with:
       arguments: --thorough

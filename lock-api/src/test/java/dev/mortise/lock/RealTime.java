@@ -8,7 +8,7 @@ import java.lang.annotation.Target;
 import org.junit.jupiter.api.Tag;
 
 /**
- * Leaves a test out of the first tier, and out of CI unless it is {@link InCi}. {@code ./verify MODULE} runs it, also
+ * Leaves a test out of the first level, and out of CI unless it is {@link InCi}. {@code ./verify MODULE} runs it, also
  * with {@code --faults}. It is for tests that inject a store fault, start client processes, wait for a real clock, or
  * need a further server or deployment.
  */

@@ -10,13 +10,13 @@ import net.jqwik.api.lifecycle.PropertyExecutor;
 import net.jqwik.api.lifecycle.PropertyLifecycleContext;
 
 /**
- * The seed of the randomized tests in this JVM: 1 by default, a new one in the thorough tier, or the value of {@code
+ * The seed of the randomized tests in this JVM: 1 by default, a new one at the thorough level, or the value of {@code
  * -Dmortise.seed}. It is printed at its first use.
  */
 public final class TestSeed {
     private static final long SEED = Long.getLong(
             "mortise.seed",
-            TestTier.THOROUGH.isIncluded() ? ThreadLocalRandom.current().nextLong(Long.MAX_VALUE) : 1);
+            TestLevel.THOROUGH.isIncluded() ? ThreadLocalRandom.current().nextLong(Long.MAX_VALUE) : 1);
 
     static {
         System.out.println("Test seed: -Dmortise.seed=" + SEED);

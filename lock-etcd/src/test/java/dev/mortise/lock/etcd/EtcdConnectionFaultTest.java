@@ -12,8 +12,8 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.TestLevel;
 import dev.mortise.lock.TestSeed;
-import dev.mortise.lock.TestTier;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -58,7 +58,7 @@ class EtcdConnectionFaultTest {
     private static final Random RANDOM = new Random(TestSeed.get());
 
     /** Whether to run more rounds of each test. */
-    private static final boolean THOROUGH = TestTier.THOROUGH.isIncluded();
+    private static final boolean THOROUGH = TestLevel.THOROUGH.isIncluded();
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(1);
     private static final Duration LEASE = Duration.ofSeconds(30);

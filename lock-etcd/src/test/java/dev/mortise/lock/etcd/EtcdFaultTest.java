@@ -11,7 +11,7 @@ import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.Stopwatch;
-import dev.mortise.lock.TestTier;
+import dev.mortise.lock.TestLevel;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -52,7 +52,7 @@ class EtcdFaultTest {
     private static final Duration ELECTION = Duration.ofSeconds(1);
 
     /** Whether to run more rounds of each test. */
-    private static final boolean THOROUGH = TestTier.THOROUGH.isIncluded();
+    private static final boolean THOROUGH = TestLevel.THOROUGH.isIncluded();
 
     private static EtcdCluster cluster;
 

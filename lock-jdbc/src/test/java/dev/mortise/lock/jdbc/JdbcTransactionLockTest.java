@@ -38,7 +38,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 @MethodSource("kinds")
 class JdbcTransactionLockTest {
     static Stream<TransactionDatabase.Kind> kinds() {
-        return MySql.ifInTier(Stream.of(TransactionDatabase.Kind.values()));
+        return MySql.ifAtLevel(Stream.of(TransactionDatabase.Kind.values()));
     }
 
     private static final Duration ONCE = Duration.ZERO;

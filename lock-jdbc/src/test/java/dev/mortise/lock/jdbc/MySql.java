@@ -1,6 +1,6 @@
 package dev.mortise.lock.jdbc;
 
-import dev.mortise.lock.TestTier;
+import dev.mortise.lock.TestLevel;
 import dev.mortise.lock.tck.testing.CondaPrograms;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -16,9 +16,9 @@ final class MySql {
 
     private MySql() {}
 
-    /** Drops the MySQL kinds below the module tier. {@code --faults lock-jdbc} runs only the kit on MySQL. */
-    static <E extends Enum<E>> Stream<E> ifInTier(Stream<E> kinds) {
-        return kinds.filter(kind -> !kind.name().startsWith("MYSQL") || TestTier.MODULE.isIncluded());
+    /** Drops the MySQL kinds below the module level. {@code --faults lock-jdbc} runs only the kit on MySQL. */
+    static <E extends Enum<E>> Stream<E> ifAtLevel(Stream<E> kinds) {
+        return kinds.filter(kind -> !kind.name().startsWith("MYSQL") || TestLevel.MODULE.isIncluded());
     }
 
     static String program() {

@@ -3,7 +3,7 @@ package dev.mortise.lock.jdbc;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.Stopwatch;
-import dev.mortise.lock.TestTier;
+import dev.mortise.lock.TestLevel;
 import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
 import dev.mortise.lock.jdbc.internal.sql.Dialect;
 import dev.mortise.lock.jdbc.internal.sql.LockTable;
@@ -95,9 +95,9 @@ abstract class TestStore implements AutoCloseable {
 
         abstract TestStore open(Path folder);
 
-        /** The kinds of this tier whose names match. */
+        /** The kinds of this level whose names match. */
         static Stream<Kind> matching(String regex) {
-            return MySql.ifInTier(Stream.of(values()))
+            return MySql.ifAtLevel(Stream.of(values()))
                     .filter(kind -> kind.name().matches(regex));
         }
     }
@@ -110,9 +110,9 @@ abstract class TestStore implements AutoCloseable {
     static final Duration LEASE = Duration.ofSeconds(30);
     private static final AtomicLong OWNERS = new AtomicLong();
 
-    /** Returns the repeat count for a probabilistic test, which the thorough tier raises. */
+    /** Returns the repeat count for a probabilistic test, which the thorough level raises. */
     static int times(int usual, int thorough) {
-        return TestTier.THOROUGH.isIncluded() ? thorough : usual;
+        return TestLevel.THOROUGH.isIncluded() ? thorough : usual;
     }
 
     private final List<AutoCloseable> open = Collections.synchronizedList(new ArrayList<>());

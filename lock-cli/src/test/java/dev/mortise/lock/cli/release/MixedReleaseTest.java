@@ -8,7 +8,7 @@ import com.mongodb.client.model.Filters;
 import dev.mortise.lock.InCi;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.ReleasedApi;
-import dev.mortise.lock.TestTier;
+import dev.mortise.lock.TestLevel;
 import dev.mortise.lock.etcd.EtcdServer;
 import dev.mortise.lock.jdbc.H2Server;
 import dev.mortise.lock.jdbc.MariaDbServer;
@@ -123,14 +123,14 @@ class MixedReleaseTest {
     }
 
     static Stream<String> releases() {
-        return RELEASES.stream().skip(TestTier.THOROUGH.isIncluded() ? 0 : RELEASES.size() - 1);
+        return RELEASES.stream().skip(TestLevel.THOROUGH.isIncluded() ? 0 : RELEASES.size() - 1);
     }
 
     static Stream<Kind> kinds() {
         return Stream.of(Kind.values())
                 .filter(kind -> sinceSecond || !kind.name().startsWith("MYSQL"))
                 .filter(kind -> sinceThird || kind != Kind.MONGODB)
-                .filter(kind -> TestTier.MODULE.isIncluded() || IN_CI.contains(kind));
+                .filter(kind -> TestLevel.MODULE.isIncluded() || IN_CI.contains(kind));
     }
 
     @AfterEach

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
-import dev.mortise.lock.TestTier;
+import dev.mortise.lock.TestLevel;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -35,16 +35,16 @@ public final class ConformanceTable {
     /** One configuration of a store. */
     public record Row(
             String store, String module, String test, int passed, List<String> skipped, List<String> knownFailures) {
-        /** Whether the current tier gives this row the kit's short run at most. */
+        /** Whether the current level gives this row the kit's short run at most. */
         public boolean runsShort() {
             return SHORT_REQUESTED || !firstFullRun().isIncluded();
         }
 
-        private TestTier firstFullRun() {
+        private TestLevel firstFullRun() {
             if (FULL_IN_CI.contains(test)) {
-                return TestTier.CI;
+                return TestLevel.CI;
             }
-            return usesOwnClient() || store.matches("(MySQL|MongoDB).*") ? TestTier.MODULE : TestTier.FAULTS;
+            return usesOwnClient() || store.matches("(MySQL|MongoDB).*") ? TestLevel.MODULE : TestLevel.FAULTS;
         }
 
         boolean usesOwnClient() {
@@ -59,7 +59,7 @@ public final class ConformanceTable {
                     .isSubsetOf(knownFailures);
             Map<String, String> untested = rules(report, "skipped");
             Set<String> held = new HashSet<>(rules(report, "passed").keySet());
-            // The module tier checks the load test, and a known failure may depend on timing.
+            // The module level checks the load test, and a known failure may depend on timing.
             if (!skipped.contains("8.6") && untested.remove("8.6", "mortise.tck.skip-load is set")) {
                 held.add("8.6");
             }

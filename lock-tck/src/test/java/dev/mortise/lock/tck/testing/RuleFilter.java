@@ -1,6 +1,6 @@
 package dev.mortise.lock.tck.testing;
 
-import dev.mortise.lock.TestTier;
+import dev.mortise.lock.TestLevel;
 import dev.mortise.lock.tck.internal.model.Rule;
 import dev.mortise.lock.tck.internal.rules.RuleTest;
 import java.lang.reflect.Method;
@@ -12,7 +12,7 @@ import org.junit.platform.engine.support.descriptor.MethodSource;
 import org.junit.platform.launcher.PostDiscoveryFilter;
 
 /**
- * Removes the tests of a {@link StoreTck} whose rules do not apply to its store or belong to another tier, so that a
+ * Removes the tests of a {@link StoreTck} whose rules do not apply to its store or belong to another level, so that a
  * skipped test always needs attention. JUnit finds this filter as a service.
  */
 public final class RuleFilter implements PostDiscoveryFilter {
@@ -25,7 +25,7 @@ public final class RuleFilter implements PostDiscoveryFilter {
                 && StoreTck.class.isAssignableFrom(source.getJavaClass())
                 && ruleOf(source.getJavaMethod())
                         .filter(rule ->
-                                !firstTierOf(source.getJavaClass(), rule).isIncluded()
+                                !firstLevelOf(source.getJavaClass(), rule).isIncluded()
                                         || kitSkips(source.getJavaClass(), rule))
                         .isPresent()));
     }
@@ -40,13 +40,13 @@ public final class RuleFilter implements PostDiscoveryFilter {
      * Cuts and trials wait for timeouts and reconnects, which takes half of a short run. The kit plays an SQL store's
      * cuts only for a test that asks for their verdict.
      */
-    private static TestTier firstTierOf(Class<?> test, Rule rule) {
+    private static TestLevel firstLevelOf(Class<?> test, Rule rule) {
         ConformanceTable.Row row = ConformanceTable.rowOf(test);
         boolean furtherSqlStore = row.module().equals("lock-jdbc") && !ConformanceTable.FULL_IN_CI.contains(row.test());
         return switch (RuleTest.of(rule).method()) {
-            case CUTS -> furtherSqlStore ? TestTier.FAULTS : TestTier.FIRST;
-            case TRIAL -> furtherSqlStore ? TestTier.FAULTS : TestTier.CI;
-            default -> TestTier.FIRST;
+            case CUTS -> furtherSqlStore ? TestLevel.FAULTS : TestLevel.FIRST;
+            case TRIAL -> furtherSqlStore ? TestLevel.FAULTS : TestLevel.CI;
+            default -> TestLevel.FIRST;
         };
     }
 

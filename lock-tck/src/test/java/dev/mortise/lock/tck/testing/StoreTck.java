@@ -23,7 +23,7 @@ import org.junit.platform.commons.support.ReflectionSupport;
 import org.opentest4j.TestAbortedException;
 
 /**
- * Runs the kit on one of Mortise's own stores. Its row of the {@link ConformanceTable} and the tier decide between the
+ * Runs the kit on one of Mortise's own stores. Its row of the {@link ConformanceTable} and the level decide between the
  * short run and the full run, which must also match that row.
  */
 @ExtendWith(StoreTck.AroundRun.class)
@@ -60,7 +60,7 @@ public abstract class StoreTck extends LockTck {
         private static final String SCENARIOS = "mortise.tck.scenarios";
         private static final int SCENARIOS_REQUESTED = Integer.getInteger(SCENARIOS, Settings.SCENARIOS);
 
-        /** A row over an application's client repeats another row's protocol, so this number is enough in any tier. */
+        /** A row over an application's client repeats another row's protocol, so this number is enough at any level. */
         private static final int MOST_SCENARIOS_OVER_CLIENT = 20;
 
         @Override

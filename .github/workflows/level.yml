@@ -1,5 +1,5 @@
 # One run of ./verify, for the jobs of verify.yml.
-name: tier
+name: level
 
 on:
   workflow_call:
