@@ -332,6 +332,8 @@ public final class LockClient implements AutoCloseable {
         /**
          * Sets how long a call to the store may take, in addition to the patience of an acquire. It must be at most a
          * quarter of the client's lease. The default is that quarter or 3 s, whichever is less.
+         *
+         * <p>A backend that is already open keeps its own timeout, so give its {@link BackendContext} the same one.
          */
         @CanIgnoreReturnValue
         public Builder callTimeout(Duration callTimeout) {
