@@ -9,14 +9,26 @@ public final class ResponseTime {
     @GuardedBy("this")
     private long roundEnd;
 
+    @GuardedBy("this")
+    private long slowest;
+
     public ResponseTime() {}
 
-    /** Takes one sample of the requests that were in flight together, so that one pause does not look like a slow store. */
+    /**
+     * Takes one sample of the requests that were in flight together, so that one pause does not look like a slow store. The
+     * sample is their slowest. The first response is usually the quickest, and would leave too small a reserve.
+     */
     public synchronized void addRound(long sent, long ended) {
+        long took = ended - sent;
         if (average == 0 || Nanos.reached(sent, roundEnd)) {
-            roundEnd = ended;
-            add(ended - sent);
+            add(took);
+        } else if (took > slowest) {
+            average = average + (took - slowest) / 4;
+        } else {
+            return;
         }
+        slowest = took;
+        roundEnd = ended;
     }
 
     public void reset() {
