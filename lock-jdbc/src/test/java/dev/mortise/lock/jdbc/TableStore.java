@@ -8,6 +8,7 @@ import dev.mortise.lock.tck.Faults;
 import dev.mortise.lock.tck.ProtectedResource;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.TcpProxy;
+import dev.mortise.lock.tck.testing.Latency;
 import java.io.IOException;
 import java.sql.Connection;
 import java.sql.SQLException;
@@ -21,7 +22,6 @@ import java.util.Set;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
@@ -149,7 +149,7 @@ final class TableStore implements Store, Faults {
     }
 
     private void before(String sql) {
-        LockSupport.parkNanos(delay.toNanos());
+        Latency.inject(delay);
         if (table.ignoresBlock(sql)) {
             // The database does not block this read, so block it here. It must not return data older than the blocked
             // writes.

@@ -16,6 +16,7 @@ import dev.mortise.lock.spi.StoreUri;
 import dev.mortise.lock.tck.internal.model.Rule;
 import dev.mortise.lock.tck.internal.process.ClientProcess;
 import dev.mortise.lock.tck.internal.process.FileResource;
+import dev.mortise.lock.tck.testing.Latency;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
@@ -37,7 +38,6 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
@@ -246,7 +246,7 @@ final class FileStore implements Store, Faults {
         if (callTimeout > 0) {
             String delay = controlFile("delay");
             if (!delay.isEmpty()) {
-                LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(Long.parseLong(delay)));
+                Latency.inject(Duration.ofMillis(Long.parseLong(delay)));
             }
             reach(deadline);
         }

@@ -10,6 +10,7 @@ import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
 import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.tck.internal.model.Clock;
+import dev.mortise.lock.tck.testing.Latency;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -27,7 +28,6 @@ import java.util.SplittableRandom;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -369,7 +369,7 @@ final class SketchStore implements Store, Faults {
             if (clock instanceof VirtualClock virtual) {
                 virtual.pass(ONE_WAY_NANOS + delay);
             } else if (delay > 0) {
-                LockSupport.parkNanos(delay);
+                Latency.inject(Duration.ofNanos(delay));
             }
             AtomicBoolean lost = lose;
             lose = null;
