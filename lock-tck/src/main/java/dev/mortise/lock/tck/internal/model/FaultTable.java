@@ -93,7 +93,16 @@ public final class FaultTable {
     /** After a loss of data only the clock makes tokens grow, so surviving each event does not imply surviving both. */
     private static boolean losesDataAndClock(Set<StoreEvent> events, Guarantees declared) {
         return events.contains(StoreEvent.STORE_CLOCK_STEP)
-                && (events.contains(StoreEvent.RESTART_WITHOUT_DATA)
-                        || (events.contains(StoreEvent.FAILOVER) && declared.consistency() == Consistency.BEST_EFFORT));
+                && events.stream().anyMatch(event -> mayLoseData(event, declared));
+    }
+
+    private static boolean mayLoseData(StoreEvent event, Guarantees declared) {
+        return switch (event) {
+            case RESTART_WITHOUT_DATA -> true;
+            case FAILOVER -> declared.consistency() == Consistency.BEST_EFFORT;
+            // A crash that can lose a grant can lose its token too.
+            case STORE_RESTART -> !declared.exclusionSurvives().contains(event);
+            default -> false;
+        };
     }
 }

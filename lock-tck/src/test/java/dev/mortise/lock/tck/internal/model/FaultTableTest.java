@@ -8,6 +8,8 @@ import dev.mortise.lock.spi.StoreEvent;
 import java.time.Duration;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 class FaultTableTest {
     private static final Guarantees ALL = Guarantees.builder(Consistency.CONSENSUS)
@@ -40,5 +42,29 @@ class FaultTableTest {
         assertThat(inSchedule(Rule.R5_2, StoreEvent.RESTART_WITHOUT_DATA)).isEqualTo(Rule.R6_3);
         assertThat(inSchedule(Rule.R5_2, StoreEvent.STORE_CLOCK_STEP, StoreEvent.RESTART_WITHOUT_DATA))
                 .isNull();
+    }
+
+    @ParameterizedTest
+    @CsvSource(delimiter = '|', textBlock = """
+            # store     | exclusion survives | event   | with a clock step, reported as
+            BEST_EFFORT | CLIENT_CRASH  | STORE_RESTART   |
+            DATABASE    | CLIENT_CRASH  | STORE_RESTART   |
+            DATABASE    | STORE_RESTART | STORE_RESTART   | R6_3
+            BEST_EFFORT | CLIENT_CRASH  | FAILOVER        |
+            DATABASE    | CLIENT_CRASH  | FAILOVER        | R6_3
+            BEST_EFFORT | CLIENT_CRASH  | CONNECTION_LOSS | R6_3
+            """)
+    void aClockStepExcusesTokensOnlyIfWritesCanBeLost(
+            Consistency consistency, StoreEvent survived, StoreEvent event, Rule reported) {
+        Guarantees declared = Guarantees.builder(consistency)
+                .exclusionSurvives(StoreEvent.RELEASE_AND_EXPIRY, survived)
+                .tokensSurvive(StoreEvent.values())
+                .leases(Duration.ofSeconds(1), Duration.ofMinutes(1), Duration.ofMillis(1))
+                .freedWithin(lease -> lease)
+                .build();
+
+        assertThat(FaultTable.inSchedule(Rule.R5_2, Set.of(event), declared)).isEqualTo(Rule.R6_3);
+        assertThat(FaultTable.inSchedule(Rule.R5_2, Set.of(event, StoreEvent.STORE_CLOCK_STEP), declared))
+                .isEqualTo(reported);
     }
 }
