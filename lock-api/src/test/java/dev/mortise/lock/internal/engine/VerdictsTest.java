@@ -23,12 +23,13 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** What a wait of 50 ms reports, and when, if it gets no response of its own. The call timeout is 3 s, and a round trip 10 ms. */
+/** What a wait that has run out reports, and when. The call timeout is 3 s, and a round trip 10 ms. */
 @ExtendWith(QuietLog.class)
 class VerdictsTest {
     /** The wait at the head of the name's queue, and what the store does with its request. */
@@ -48,7 +49,11 @@ class VerdictsTest {
         GRANTED_AT_500,
         REFUSED_AT_500,
         FAILS_AT_500,
-        DENIED_AT_500
+        DENIED_AT_500,
+        /** The first response is lost, and its claim is released. Retries are refused. */
+        LOST_AND_UNDONE,
+        /** The same, but the release fails, so the lost claim may be the holder. */
+        LOST
     }
 
     /** The response to a read of the holder. With {@code NOT_SENT}, the outage limit is zero. */
@@ -64,6 +69,7 @@ class VerdictsTest {
     @AutoClose("stop")
     private final Actors actors = new Actors(time);
 
+    /** This wait has a patience of 50 ms, and gets no response of its own. */
     @ParameterizedTest
     @CsvSource(delimiter = '|', textBlock = """
             # head           | throttle is full | read | report | after ms
@@ -104,11 +110,38 @@ class VerdictsTest {
             fillThrottle(locks);
         }
 
-        CompletableFuture<String> reported = locks.lock("a")
-                .tryAcquireAsync(ofMillis(50))
+        assertReport(startWait(locks, ofMillis(50)), report, afterMillis);
+    }
+
+    /** This wait is the head itself, and its patience of 1 s allows retries. */
+    @ParameterizedTest
+    @CsvSource(delimiter = '|', textBlock = """
+            # head          | throttle is full | report | after ms
+            LOST_AND_UNDONE | false | held          | 1000
+            LOST            | false | response lost | 1000
+            LOST_AND_UNDONE | true  | response lost | 2500
+            REFUSED         | true  | held          | 2500
+            """)
+    void aRetryNeedsEvidenceToo(Head head, boolean throttled, String report, long afterMillis) {
+        LockClient locks = connect(head, Read.HOLDER);
+        CompletableFuture<String> reported = startWait(locks, ofSeconds(1));
+        actors.advance(0);
+        if (throttled) {
+            fillThrottle(locks);
+        }
+
+        assertReport(reported, report, afterMillis);
+    }
+
+    private static CompletableFuture<String> startWait(LockClient locks, Duration patience) {
+        return locks.lock("a")
+                .tryAcquireAsync(patience)
                 .handle((lease, failure) -> failure != null
                         ? failure.getMessage()
                         : lease.map(any -> "granted").orElse("held"));
+    }
+
+    private void assertReport(CompletableFuture<String> reported, String report, long afterMillis) {
         actors.advance(afterMillis - 1);
         assertThat(reported).isNotDone();
         actors.advance(1);
@@ -147,6 +180,7 @@ class VerdictsTest {
     private final class Backend implements LockBackend {
         private final Head head;
         private final Read read;
+        private final AtomicBoolean lostOne = new AtomicBoolean();
 
         Backend(Head head, Read read) {
             this.head = head;
@@ -158,10 +192,13 @@ class VerdictsTest {
             Head script = claim.name().equals("a") ? head : Head.HANGS;
             actors.sleep(
                     switch (script) {
-                        case GRANTED, REFUSED, FAILS -> 0;
+                        case GRANTED, REFUSED, FAILS, LOST, LOST_AND_UNDONE -> 0;
                         case GRANTED_AT_500, REFUSED_AT_500, FAILS_AT_500, DENIED_AT_500 -> 500;
                         default -> 60_000;
                     });
+            if ((script == Head.LOST || script == Head.LOST_AND_UNDONE) && !lostOne.getAndSet(true)) {
+                throw LockStoreException.transientFailure("test", "response lost", "retry", true, null);
+            }
             return switch (script) {
                 case GRANTED, GRANTED_AT_500 -> Attempt.granted(claim.granted(claim.lease(), 1, time.nanoTime()));
                 case FAILS, FAILS_AT_500 ->
@@ -191,6 +228,9 @@ class VerdictsTest {
 
         @Override
         public boolean release(Claim claim) {
+            if (head == Head.LOST) {
+                throw LockStoreException.transientFailure("test", "release failed", "retry", false, null);
+            }
             return false;
         }
 
