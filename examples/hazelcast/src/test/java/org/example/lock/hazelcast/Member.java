@@ -6,6 +6,7 @@ import com.hazelcast.config.Config;
 import com.hazelcast.config.ServerSocketEndpointConfig;
 import com.hazelcast.core.Hazelcast;
 import com.hazelcast.core.HazelcastInstance;
+import com.hazelcast.core.LifecycleEvent.LifecycleState;
 import java.util.List;
 
 /**
@@ -17,6 +18,8 @@ import java.util.List;
  */
 final class Member {
     static final int PARTITIONS = 31;
+
+    private static volatile boolean merging;
 
     private Member() {}
 
@@ -51,19 +54,28 @@ final class Member {
         member.getCluster().addMembershipListener(new MembershipListener() {
             @Override
             public void memberAdded(MembershipEvent event) {
-                System.out.println(event.getMembers().size());
+                report(member);
             }
 
             @Override
             public void memberRemoved(MembershipEvent event) {
-                System.out.println(event.getMembers().size());
+                report(member);
             }
         });
-        System.out.println(member.getCluster().getMembers().size());
+        member.getLifecycleService().addLifecycleListener(event -> {
+            merging = event.getState() == LifecycleState.MERGING;
+            report(member);
+        });
+        report(member);
         while (System.in.read() >= 0) {
             // Reads until standard input closes.
         }
         Runtime.getRuntime().halt(0);
+    }
+
+    /** Prints 0 during a merge. A member rejoins before it merges its rows, which can still undo a release. */
+    private static synchronized void report(HazelcastInstance member) {
+        System.out.println(merging ? 0 : member.getCluster().getMembers().size());
     }
 
     private static ServerSocketEndpointConfig endpoint(String port, String publicAddress) {
