@@ -219,4 +219,32 @@ class RetryAfterLossTest extends Applications {
         job.accept(2, sent::incrementAndGet);
         assertThat(sent).hasValue(2);
     }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"atMost", "untilDone", "once"})
+    void aReadOnlyAttemptReportsTheLossThatSkippedItsCallback(String method) {
+        BiConsumer<Integer, Runnable> job = retried(Reports.class, method);
+        AtomicInteger sent = new AtomicInteger();
+        assertThatThrownBy(() -> job.accept(1, losingItsFirstLease(afterCommit(sent::incrementAndGet))))
+                .isInstanceOf(LeaseLostException.class);
+        assertThat(sent).hasValue(0);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"atMost", "untilDone", "once"})
+    void withoutReadOnlyTheRetryRunsTheCallbackOnce(String method) {
+        AtomicInteger sent = new AtomicInteger();
+        retried(TransactionalJobs.class, method).accept(1, losingItsFirstLease(afterCommit(sent::incrementAndGet)));
+        assertThat(sent).hasValue(1);
+    }
+
+    private Runnable losingItsFirstLease(Runnable work) {
+        AtomicInteger attempts = new AtomicInteger();
+        return () -> {
+            work.run();
+            if (attempts.incrementAndGet() == 1) {
+                loseLease();
+            }
+        };
+    }
 }
