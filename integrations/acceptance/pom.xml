@@ -195,6 +195,16 @@
           <version>6.6.0.RELEASE</version>
           <scope>test</scope>
         </dependency>
+        <dependency>
+          <groupId>org.mariadb.jdbc</groupId>
+          <artifactId>mariadb-java-client</artifactId>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>com.mysql</groupId>
+          <artifactId>mysql-connector-j</artifactId>
+          <scope>test</scope>
+        </dependency>
         <!-- For the ZooKeeper server. -->
         <dependency>
           <groupId>io.dropwizard.metrics</groupId>

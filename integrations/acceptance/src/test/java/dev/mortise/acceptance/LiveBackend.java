@@ -1,6 +1,7 @@
 package dev.mortise.acceptance;
 
 import dev.mortise.lock.etcd.EtcdServer;
+import dev.mortise.lock.jdbc.MariaDbServer;
 import dev.mortise.lock.jdbc.PostgresServer;
 import dev.mortise.lock.mongodb.MongoServer;
 import dev.mortise.lock.redis.RedisServer;
@@ -44,6 +45,10 @@ record LiveBackend(String uri, List<Consumer<String>> signals, List<AutoCloseabl
             case "jdbc" -> {
                 PostgresServer postgres = new PostgresServer();
                 yield new LiveBackend(postgres.url() + "?user=test", List.of(postgres::signal), List.of(postgres));
+            }
+            case "mariadb", "mysql" -> {
+                MariaDbServer server = kind.equals("mysql") ? MariaDbServer.mySql(Map.of()) : new MariaDbServer();
+                yield new LiveBackend(server.url("test") + "?user=test", List.of(server::signal), List.of(server));
             }
             case "mongodb" -> {
                 MongoServer mongo = new MongoServer();
