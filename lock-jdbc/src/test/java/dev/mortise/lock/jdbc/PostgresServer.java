@@ -70,7 +70,7 @@ public final class PostgresServer extends ManagedServer {
      *
      * @param primary the port of the primary, or of a proxy to it, for both the base backup and replication
      */
-    static PostgresServer standby(int primary, String... settings) {
+    public static PostgresServer standby(int primary, String... settings) {
         return new PostgresServer(Map.of(), primary, settings);
     }
 
