@@ -125,4 +125,13 @@ class PostgresDeploymentTest {
             }
         }
     }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 3, 9})
+    void eachOfSeveralHostsGetsAThirdOfTheCallTimeoutButAtLeastASecond(int seconds) {
+        String hosts = url(1).replace("//", "//127.0.0.1:2,");
+        var url = new PostgresUrl(StoreUri.parse(hosts, Map.of()), Duration.ofSeconds(seconds));
+        // The silent host is tried twice, and then the other once.
+        assertThat(url.connectTime()).isEqualTo(Duration.ofSeconds(3L * Math.max(1, seconds / 3)));
+    }
 }

@@ -10,9 +10,11 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.Certificates;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreUri;
+import dev.mortise.lock.tck.TcpProxy;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.io.StringWriter;
@@ -23,9 +25,12 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import org.assertj.core.api.AbstractStringAssert;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -155,6 +160,36 @@ class PostgresTlsTest {
                 "strict",
                 "password",
                 "only-for-tests"));
+    }
+
+    private static LockBackend openWithLongTimeout(String hosts, String query) {
+        StoreUri uri = StoreUri.parse(
+                "jdbc:postgresql://" + hosts + "/postgres?sslmode=require" + query,
+                Map.of("strategy", "advisory", "schema", "locks", "user", "test"));
+        return new PostgresProvider().open(uri, TestStore.context(Duration.ofSeconds(20)));
+    }
+
+    /** The driver's own limit for the server's first response is 5 s. */
+    @Test
+    void theOnlyHostMayTakeLongerThanFiveSecondsToBeginTls() throws IOException {
+        try (TcpProxy slow = new TcpProxy(server.port())) {
+            slow.replies(TcpProxy.Mode.HOLD);
+            CompletableFuture.delayedExecutor(7, TimeUnit.SECONDS).execute(slow::heal);
+            locks(openWithLongTimeout("127.0.0.1:" + slow.port(), ""));
+        }
+    }
+
+    @Test
+    void aSilentHostOfSeveralIsLeftAfterFiveSeconds() throws IOException {
+        try (TcpProxy silent = new TcpProxy(server.port())) {
+            silent.replies(TcpProxy.Mode.HOLD);
+            Stopwatch watch = Stopwatch.start();
+            String hosts = "127.0.0.1:" + silent.port() + ",127.0.0.1:" + server.port();
+            try (LockBackend client = openWithLongTimeout(hosts, "&connectTimeout=30")) {
+                watch.assertWithin(Duration.ofSeconds(10));
+                assertThat(client.holder("free")).isEmpty();
+            }
+        }
     }
 
     @ParameterizedTest
