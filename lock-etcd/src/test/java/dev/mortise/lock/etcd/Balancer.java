@@ -52,14 +52,19 @@ final class Balancer implements AutoCloseable {
         }
     }
 
-    /** Fills the listener's backlog, so that the kernel ignores every SYN, and ends the open connections. */
+    /** Ends the open connections, and accepts no new one. */
     void partition() throws IOException {
+        stopAccepting();
+        disconnect();
+    }
+
+    /** Fills the listener's backlog, so that the kernel ignores every SYN. The open connections continue. */
+    void stopAccepting() throws IOException {
         healed = new CompletableFuture<>();
         while (true) {
             try (Socket filler = new Socket()) {
                 filler.connect(listener.getLocalSocketAddress(), 1_500);
             } catch (SocketTimeoutException full) {
-                disconnect();
                 return;
             }
         }

@@ -8,8 +8,10 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.Ports;
 import dev.mortise.lock.QuietLog;
 import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Stopwatch;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -52,6 +54,75 @@ class ReconnectTest {
             CompletableFuture.delayedExecutor(900, TimeUnit.MILLISECONDS).execute(link::heal);
             try (LockClient client = LockClient.connect(link.uri() + "?call-timeout=500ms")) {
                 assertThat(client.lock("a").tryRun(ofSeconds(30), lease -> {})).isTrue();
+            }
+        }
+    }
+
+    @Test
+    void aConnectOutlastsSixSecondsOfDroppedPackets() throws Exception {
+        try (EtcdServer server = new EtcdServer();
+                Balancer link = new Balancer(server.port())) {
+            LockClient.connect(link.uri()).close(); // Loads the classes.
+            link.partition();
+            CompletableFuture.delayedExecutor(6, TimeUnit.SECONDS).execute(link::heal);
+            try (LockClient client = LockClient.connect(link.uri())) {
+                assertThat(client.lock("a").tryRun(ofSeconds(30), lease -> {})).isTrue();
+            }
+        }
+    }
+
+    @Test
+    void aConnectFailsAtOnceOnARefusedPortAndAfterTenSecondsOfDroppedPackets() throws Exception {
+        try (EtcdServer server = new EtcdServer();
+                Balancer link = new Balancer(server.port())) {
+            LockClient.connect(link.uri()).close(); // Loads the classes.
+            Stopwatch refused = Stopwatch.start();
+            assertThatThrownBy(() -> LockClient.connect("etcd://127.0.0.1:" + Ports.free()))
+                    .isInstanceOf(LockStoreException.class);
+            refused.assertWithin(Duration.ZERO);
+
+            link.partition();
+            Stopwatch dropped = Stopwatch.start();
+            assertThatThrownBy(() -> LockClient.connect(link.uri() + "?call-timeout=3s"))
+                    .isInstanceOf(LockStoreException.class);
+            dropped.assertWithin(ofSeconds(10));
+        }
+    }
+
+    @Test
+    void aClientKeepsItsConnectionWhileItsMemberHasNoQuorum() throws Exception {
+        try (EtcdCluster cluster = new EtcdCluster(3)) {
+            int follower = (cluster.leader() + 1) % 3;
+            try (Balancer name = new Balancer(cluster.member(follower).port());
+                    LockClient client = LockClient.connect(name.uri());
+                    Lease lease = client.lock("a").acquire()) {
+                name.stopAccepting();
+                cluster.cutOff(follower);
+                await().until(() -> cluster.member(follower).metric("etcd_server_has_leader") == 0);
+                assertThatThrownBy(() -> client.holder("a")).isInstanceOf(LockStoreException.class);
+                cluster.mend(follower);
+                assertRenewed(lease);
+            }
+        }
+    }
+
+    /** The frozen member's kernel accepts a new connection, on which the client then waits for a greeting. */
+    @Test
+    void aClientLeavesAFrozenMemberThatItHasReconnectedTo() throws Exception {
+        try (EtcdCluster cluster = new EtcdCluster(3)) {
+            int leader = cluster.leader();
+            EtcdServer frozen = cluster.member((leader + 1) % 3);
+            try (Balancer name = new Balancer(frozen.port());
+                    LockClient client = LockClient.connect(name.uri());
+                    Lease lease = client.lock("a").acquire()) {
+                frozen.freeze();
+                try {
+                    assertThatThrownBy(() -> client.holder("a")).isInstanceOf(LockStoreException.class);
+                    name.target = cluster.member(leader).port();
+                    assertRenewed(lease);
+                } finally {
+                    frozen.resume();
+                }
             }
         }
     }
