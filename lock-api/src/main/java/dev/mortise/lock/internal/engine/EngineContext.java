@@ -9,6 +9,8 @@ import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Guarantees;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.Base64;
 import java.util.List;
@@ -27,6 +29,7 @@ import org.jspecify.annotations.Nullable;
  * Gateway} and {@link Workers}, and their results re-enter the engine as callbacks.
  */
 public final class EngineContext {
+    private static final Logger LOG = System.getLogger("dev.mortise.lock");
     private static final Base64.Encoder BASE64 = Base64.getUrlEncoder().withoutPadding();
 
     private final ApiAccess api;
@@ -236,6 +239,11 @@ public final class EngineContext {
             if (isOpen()) {
                 alarms.ringDue(target);
             }
+        } catch (RuntimeException | Error e) {
+            // The system's timer would drop the exception. Another thread logs it, because the logger may block.
+            String message = "a timer task of the client of " + store + " failed; its other tasks continue";
+            workers.waiting().execute(() -> LOG.log(Level.ERROR, message, e));
+            throw e;
         } finally {
             mutex.unlock();
         }
