@@ -7,6 +7,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.InCi;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LogLines;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.spi.Grant;
@@ -18,6 +19,8 @@ import java.util.List;
 import java.util.Map;
 import org.apache.zookeeper.ZooKeeper;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests sessions under the limits that servers set. */
 @RealTime
@@ -42,6 +45,19 @@ class SessionLimitsTest {
                             .isTrue();
                 }
             }
+        }
+    }
+
+    /** An empty setting is ZooKeeper's default, which is 40 s at this tick. */
+    @ParameterizedTest
+    @CsvSource({"'', '', 0", "50000, '', 0", "38000, '', 1", "'', ?lease=25s, 1", "'', ?lease=31s, 1"})
+    void aShortenedLeaseCausesAWarningUnlessTheSettingsAreTheDefaults(String sessionMillis, String query, int warnings)
+            throws Exception {
+        try (ZooKeeperServer server = new ZooKeeperServer("tickTime=2000", "maxSessionTimeout=" + sessionMillis);
+                LogLines log = new LogLines();
+                LockClient client = LockClient.connect("zookeeper://" + server.connectString() + query)) {
+            client.lock("name").run(lease -> {});
+            assertThat(log.containing("maxSessionTimeout")).hasSize(warnings);
         }
     }
 
