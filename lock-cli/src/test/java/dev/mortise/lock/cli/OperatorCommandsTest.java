@@ -105,6 +105,9 @@ class OperatorCommandsTest extends CommandTest {
         assertThat(ends(0, "stores", "--stakes", " HIGH").out())
                 .contains("etcd", "zookeeper")
                 .doesNotContain("redis", "jdbc");
+        assertThat(ends(0, "stores", "redis").out())
+                .contains("restart, failover, data loss or clock jump, but not both together");
+        assertThat(ends(0, "stores", "etcd").out()).contains("clock jump").doesNotContain("not both");
         assertThat(ends(0, "stores", "Postgres").out())
                 .contains("jdbc:postgresql", "medium", "-o table", "-o lease")
                 .doesNotContain("PT8", "etcd\n");

@@ -7,6 +7,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -61,9 +62,22 @@ final class StoresTable {
         System.out.println("  stakes:       up to " + word(store)
                 + (store.contradiction().isPresent() ? ", but it survives less than these stakes require" : ""));
         System.out.println("  survives:     " + join(survives(store), List.of()));
-        System.out.println("  tokens keep their order through: " + join(words(store.tokensSurvive()), List.of()));
+        System.out.println("  tokens keep their order through: " + tokensSurvive(store));
         System.out.println("  features:     " + join(features(store), List.of()));
         System.out.println("  leases:       " + words(store.shortestLease()) + " to " + words(store.longestLease()));
+    }
+
+    /** After a loss of data only the clock keeps tokens growing, so those two events come last, with that limit. */
+    private static String tokensSurvive(Guarantees store) {
+        Set<StoreEvent> pair = EnumSet.of(StoreEvent.RESTART_WITHOUT_DATA, StoreEvent.STORE_CLOCK_STEP);
+        List<String> all = words(store.tokensSurvive());
+        if (!store.tokensSurvive().containsAll(pair)) {
+            return join(all, List.of());
+        }
+        List<String> ordered = new ArrayList<>(all);
+        ordered.removeAll(words(pair));
+        ordered.add(String.join(" or ", words(pair)) + ", but not both together");
+        return String.join(", ", ordered);
     }
 
     private static String word(Guarantees store) {
