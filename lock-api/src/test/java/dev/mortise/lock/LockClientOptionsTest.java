@@ -400,4 +400,11 @@ class LockClientOptionsTest {
         assertThatThrownBy(() -> LockClient.builder((LockBackend) null)).isInstanceOf(NullPointerException.class);
         assertThatThrownBy(() -> LockClient.connect(null)).isInstanceOf(NullPointerException.class);
     }
+
+    @ParameterizedTest
+    @CsvSource({"60s,PT6S", "10m,PT1M", "10s,PT3S"})
+    void aStoreMayHideATenthOfTheOutageLimitOrOneCallTimeout(String limit, Duration tolerance) {
+        LockClient.connect("quorum://h?outage-limit=" + limit).close();
+        assertThat(TestProviders.OPENED.get(0).context.outageTolerance()).isEqualTo(tolerance);
+    }
 }

@@ -212,4 +212,22 @@ class ReservationTest {
     private List<String> owners() {
         return store.holders("", 10).values().stream().map(Holder::owner).toList();
     }
+
+    @Test
+    void aReservationThatHasItsLockRetriesForThreeCallTimeouts() {
+        try (LockClient failing = builder(ChangedBackend.losingResponses(store, "adopt", Integer.MAX_VALUE))
+                .build()) {
+            assertThatThrownBy(() -> failing.lock("seat").tryReserve(TIME)).isInstanceOf(LockStoreException.class);
+            assertThat(Duration.ofNanos(time.nanoTime())).isBetween(Duration.ofSeconds(9), Duration.ofMillis(9250));
+        }
+    }
+
+    @Test
+    void onceRetriesItsRecordForThreeCallTimeoutsAndStillReportsTheRun() throws Exception {
+        try (LockClient failing = builder(ChangedBackend.losingResponses(store, "adopt", Integer.MAX_VALUE))
+                .build()) {
+            assertThat(failing.once("event", TIME).run(lease -> {})).isEqualTo(Outcome.RAN);
+            assertThat(Duration.ofNanos(time.nanoTime())).isBetween(Duration.ofSeconds(9), Duration.ofMillis(9250));
+        }
+    }
 }

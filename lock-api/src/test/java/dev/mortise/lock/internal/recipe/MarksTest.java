@@ -135,4 +135,27 @@ class MarksTest {
                         .token())
                 .isEqualTo(1);
     }
+
+    @Test
+    void aMarkIsRetriedForTheRestOfTheLease() {
+        DistributedLock failing = job(ChangedBackend.of(store, "advance", result -> {
+            if (store.holder("job").isPresent()) {
+                throw LockStoreException.transientFailure("memory", "no response", "retry", true, null);
+            }
+            return result;
+        }));
+        assertThatThrownBy(() -> failing.tryAcquireOnce(slot)).isInstanceOf(LockStoreException.class);
+        assertThat(Duration.ofNanos(time.nanoTime())).isBetween(Duration.ofSeconds(29), Duration.ofSeconds(30));
+    }
+
+    /** This store frees a crashed holder's lock within one lease of 30 s, and the call timeout is 3 s. */
+    @Test
+    void aQuarantineIsWaitedForOnlyAsLongAsTheCallersOwnWouldLast() throws Exception {
+        store.acquire(Claim.of("job", "quarantine", Duration.ofMinutes(9)), Duration.ZERO);
+        LockBackend quarantining = ChangedBackend.declaring(
+                ChangedBackend.of(store, "holder", holder -> Optional.empty()),
+                features -> features.marks(true).quarantines(true));
+        assertThat(job(quarantining).tryAcquireOnce(slot)).isEmpty();
+        assertThat(Duration.ofNanos(time.nanoTime())).isBetween(Duration.ofSeconds(33), Duration.ofSeconds(34));
+    }
 }
