@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assertions.assertAll;
 
 import dev.mortise.lock.DistributedLock;
+import dev.mortise.lock.InCi;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
@@ -35,6 +36,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 /** When a store goes silent, each kind of call ends with the result and within the time that the manual gives. */
 @RealTime
+@InCi("the manual's time limits, on every store")
 @ExtendWith(QuietLog.class)
 class TimeLimitsTest {
     /** The default. */
