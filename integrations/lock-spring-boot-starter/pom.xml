@@ -277,6 +277,12 @@
           <scope>test</scope>
         </dependency>
         <dependency>
+          <groupId>org.springframework.kafka</groupId>
+          <artifactId>spring-kafka</artifactId>
+          <version>3.3.16</version>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
           <groupId>org.springframework.retry</groupId>
           <artifactId>spring-retry</artifactId>
           <version>2.0.13</version>
