@@ -1,6 +1,7 @@
 package dev.mortise.lock.spring;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.mockito.Mockito.mock;
 
 import dev.mortise.lock.ChangedBackend;
 import dev.mortise.lock.InMemoryBackend;
@@ -15,6 +16,9 @@ import java.util.concurrent.Flow;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
+import org.apache.ibatis.annotations.Select;
+import org.apache.ibatis.binding.MapperProxyFactory;
+import org.apache.ibatis.session.SqlSession;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
@@ -25,7 +29,11 @@ import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.context.annotation.Bean;
 import org.springframework.http.ResponseEntity;
 import org.springframework.transaction.annotation.Transactional;
+import org.springframework.web.client.RestClient;
+import org.springframework.web.client.support.RestClientAdapter;
 import org.springframework.web.context.request.async.DeferredResult;
+import org.springframework.web.service.annotation.GetExchange;
+import org.springframework.web.service.invoker.HttpServiceProxyFactory;
 
 class WrongAnnotationTest {
     static class Private {
@@ -228,6 +236,33 @@ class WrongAnnotationTest {
                 .withBean(
                         "bean", Initialized.class, Initialized::new, definition -> definition.setInitMethodName("work"))
                 .run(context -> assertThat(context).getFailure().hasMessageContaining("not on its proxy"));
+    }
+
+    public interface Generated {
+        @Locked(name = "a")
+        @GetExchange("/work")
+        @Select("SELECT 'done'")
+        String work();
+    }
+
+    static Stream<Supplier<Generated>> generators() {
+        return Stream.of(
+                () -> HttpServiceProxyFactory.builderFor(RestClientAdapter.create(RestClient.create()))
+                        .build()
+                        .createClient(Generated.class),
+                () -> new MapperProxyFactory<>(Generated.class).newInstance(mock(SqlSession.class)));
+    }
+
+    @ParameterizedTest
+    @MethodSource("generators")
+    void aGeneratedClientIsToldToLockItsCaller(Supplier<Generated> generator) {
+        Fixture.starter()
+                .withPropertyValues("mortise.test-mode=true")
+                .withBean(Generated.class, generator)
+                .run(context -> assertThat(context)
+                        .getFailure()
+                        .hasMessageContainingAll("Generated.work", "a method of your own that calls it")
+                        .hasMessageNotContaining("final"));
     }
 
     static class Event {

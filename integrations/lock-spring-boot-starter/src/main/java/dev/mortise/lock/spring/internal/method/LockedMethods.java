@@ -3,6 +3,7 @@ package dev.mortise.lock.spring.internal.method;
 import dev.mortise.lock.spring.Locked;
 import dev.mortise.lock.spring.internal.MortiseConfigurationException;
 import java.lang.reflect.Method;
+import java.lang.reflect.Proxy;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
@@ -17,6 +18,7 @@ import org.springframework.core.MethodClassKey;
 import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.core.annotation.AnnotationUtils;
 import org.springframework.core.env.Environment;
+import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 
 /** Finds and validates {@link Locked} annotations, once for each method and class. Thread-safe. */
@@ -81,8 +83,12 @@ public final class LockedMethods {
     }
 
     public static MortiseConfigurationException refusal(Method method, IllegalArgumentException problem) {
+        // A generated class has a name such as $Proxy90, which the user would not recognize.
+        Method written = Proxy.isProxyClass(method.getDeclaringClass())
+                ? ClassUtils.getInterfaceMethodIfPossible(method, null)
+                : method;
         return new MortiseConfigurationException(
-                LockedMethod.describe(method) + ": " + problem.getMessage(),
+                LockedMethod.describe(written) + ": " + problem.getMessage(),
                 "Correct the annotation or its method.",
                 problem);
     }

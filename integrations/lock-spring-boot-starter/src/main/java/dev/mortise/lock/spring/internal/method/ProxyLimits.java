@@ -5,6 +5,7 @@ import static dev.mortise.lock.spring.internal.method.LockedMethod.require;
 import dev.mortise.lock.spring.Locked;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
+import java.lang.reflect.Proxy;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
@@ -54,6 +55,10 @@ public final class ProxyLimits {
 
     /** Throws {@link IllegalArgumentException}. */
     static void check(Method method, Class<?> target) {
+        require(
+                !Proxy.isProxyClass(method.getDeclaringClass()),
+                "a framework generates this method, as for a Feign client, a MyBatis mapper or an HTTP interface; move"
+                        + " the annotation to a method of your own that calls it");
         int modifiers = method.getModifiers();
         require(
                 (modifiers & (Modifier.PRIVATE | Modifier.STATIC | Modifier.FINAL)) == 0,
