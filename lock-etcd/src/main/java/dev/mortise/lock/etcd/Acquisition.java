@@ -70,7 +70,11 @@ final class Acquisition {
         }
     }
 
-    /** An owner that was granted the lock and lost its key cannot rejoin, because that would replace its marker. */
+    /**
+     * Whether this owner was granted the lock and lost its key, while its marker still keeps others out. The owner must
+     * not rejoin the queue yet: that would replace the marker, and a waiter could get the lock while the holder is
+     * still working.
+     */
     private boolean isQuarantined(Claim claim, Deadline limit) throws StoreFailure, InterruptedException {
         ClaimState earlier = claims.get(claim);
         return earlier != null
@@ -124,7 +128,10 @@ final class Acquisition {
         }
     }
 
-    /** The limit covers only the join, so that waiters in the store's queue do not hold up other names. */
+    /**
+     * Joins the queue with a permit from {@link #joins}. The permit is returned before the wait begins. Otherwise the
+     * waiters for one busy lock could use up the permits and delay the acquires of other names.
+     */
     private @Nullable QueueView join(QueueEntry entry, Deadline patience, Deadline whole)
             throws StoreFailure, InterruptedException {
         long entered = joins.enter(settings.step(whole));

@@ -166,9 +166,9 @@ final class ClaimState {
     }
 
     /**
-     * Returns the time from which a grant counts. It is no later than the last read that showed the key, because other
-     * claims keep the etcd lease alive after this key has vanished. A quarantine therefore always ends after the
-     * holder's deadline.
+     * Returns the time from which a grant counts, which is never later than the last request that showed the key. The
+     * etcd lease's last keep-alive is not enough, because other claims keep that lease alive after this key has
+     * vanished. A grant that counted from such a keep-alive could outlast the key's quarantine.
      */
     synchronized long since() {
         return onTimer ? seen : Nanos.earlier(lease.since(), seen);
@@ -310,7 +310,8 @@ final class ClaimState {
         if (expireIfDue(now) || tenure == Tenure.REVOKED) {
             return false;
         }
-        // Keys that expire by themselves may be a reservation, so no cleanup may remove them.
+        // An heir whose marker expires with its key may be a reservation, which must stay in the store. It is not
+        // marked as over, because the keeper or close() would then delete its keys.
         if (!markerExpires) {
             markOver();
         }
@@ -322,7 +323,10 @@ final class ClaimState {
         releases--;
     }
 
-    /** Whether the keeper may remove the claim. It must not overtake a release, which would then report a lost lock. */
+    /**
+     * Whether the keeper may remove the claim. It may not while a release is in progress: if the keeper deleted the
+     * keys first, the release would find none and report that the lock had been lost.
+     */
     synchronized boolean isLeftToKeeper(long now) {
         return expireIfDue(now) && phase == Phase.OVER && releases == 0;
     }
@@ -344,7 +348,11 @@ final class ClaimState {
         return revisionBound == 0 && token != 0 && !isInDoubt() ? token + 1 : revisionBound;
     }
 
-    /** Sets the revision bound once. A later bound could cover the key of the owner's next state. */
+    /**
+     * Sets the revision bound, unless one is already known. {@link Claims#remove} deletes only keys that were created
+     * before the bound. If the bound rose after the owner had rejoined the queue, the removal of this state could
+     * delete the owner's new keys.
+     */
     synchronized void boundBy(long revision) {
         long known = revisionBound();
         revisionBound = known == 0 ? revision : known;

@@ -112,8 +112,11 @@ final class Claims {
     }
 
     /**
-     * Takes the marker off the key's lease. Call it before each keep-alive. An heir with a deadline starts with both on
-     * one lease, so that a crash needs no quarantine, but a paused leader can revoke a lease early once it is renewed.
+     * Takes the marker off the key's etcd lease, so that it no longer expires. Call it before each keep-alive.
+     *
+     * <p>An heir with a deadline starts with its key and marker on one lease, so that both expire after a crash and no
+     * quarantine is needed. That is safe only until the first keep-alive, because a paused leader can revoke a renewed
+     * lease early. The marker would then vanish with the key while the holder is still working.
      */
     void pinMarker(ClaimState state, Deadline limit) throws StoreFailure, InterruptedException {
         if (state.markerExpires()) {
@@ -124,9 +127,12 @@ final class Claims {
     }
 
     /**
-     * Moves the keys of a holder whose deadline is near to leases that end then, so that its crash needs no quarantine.
-     * Even a paused leader does not revoke a lease early that was never renewed. The marker has a lease of its own, in
-     * case an operator revokes the key's. A failure only leaves the claim subject to the quarantine.
+     * Moves the key and the marker to timers if the hold's deadline is near. A timer is an etcd lease that lasts until
+     * that deadline and is never renewed, so even a paused leader does not revoke it early. If the holder crashes, both
+     * keys expire at the deadline, and no quarantine is needed.
+     *
+     * <p>The marker has its own timer, so that it stays if an operator revokes the key's. A failure to move the keys is
+     * only logged: a crash is then followed by the usual quarantine.
      */
     void startTimerIfDue(ClaimState state, Deadline limit) throws InterruptedException {
         long since = settings.now();
@@ -238,8 +244,8 @@ final class Claims {
     }
 
     /**
-     * Drops a claim that has no keys. A tombstone keeps the claim's slot on the lease, which limits the number of
-     * tombstones.
+     * Drops a claim that has no keys, and frees its slot on the etcd lease. A claim with an unanswered create keeps the
+     * slot, because it may have left a tombstone on that lease. The lease's capacity thus limits its tombstones too.
      */
     void forget(ClaimState state) {
         if (states.remove(state.key(), state) && !state.isInDoubt()) {

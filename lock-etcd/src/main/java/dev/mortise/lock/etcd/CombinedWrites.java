@@ -89,7 +89,9 @@ final class CombinedWrites implements AutoCloseable {
             if (byLock.putIfAbsent(write.lock, write) == null) {
                 parts.add(write);
                 request.addSuccess(RequestOp.newBuilder().setRequestTxn(write.request));
-                // This branch never runs. Servers that skip nested transactions check the rights and the quota by it.
+                // The outer transaction has no comparison, so its failure branch never runs. etcd 3.4 checks neither
+                // rights nor the quota inside a nested transaction, so one write of each part is repeated here, where
+                // the server does check it.
                 request.addFailure(write.request.getSuccess(1));
             }
         }

@@ -53,7 +53,8 @@ final class Quarantine {
         }
         expire(possibleHolders, limit);
         if (!possibleHolders.isEmpty()) {
-            // A client renews each lease after a third of it, so its other keys vanish within that time.
+            // The orphan's client has probably crashed. It renewed each etcd lease after a third of its length, so its
+            // other keys expire at most that much later than this one. The keeper searches for their markers meanwhile.
             long seconds = StoredLayout.seconds(possibleHolders.get(0).value());
             alert = Deadline.after(
                     Math.max(alert.left(), Math.min(LONGEST_ALERT_NANOS, TimeUnit.SECONDS.toNanos(seconds / 3 + 2))));

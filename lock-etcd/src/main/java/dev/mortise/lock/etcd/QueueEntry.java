@@ -118,8 +118,9 @@ final class QueueEntry {
     }
 
     /**
-     * Reads from one member first, because a quorum read waits for pending writes. A stale result is safe: no key can
-     * appear ahead later.
+     * Reads the queue after the watch on the key ahead has fired. It first asks a single member, because a quorum read
+     * waits for pending writes. That member may lag, but if it shows this claim's key and none ahead, the claim is
+     * first: no key can appear ahead later. Any other result is read again through a quorum.
      */
     @Nullable
     QueueView readAfterEvent(Deadline limit) throws StoreFailure, InterruptedException {

@@ -112,8 +112,10 @@ final class QueueWait {
     }
 
     /**
-     * Spares the server a sort of a long queue. In a short queue the nearest key is often gone already, and a marker
-     * needs the quarantine check of a full read.
+     * Whether the last view of a long queue is still usable, because its nearest key still exists. Checking that one
+     * key spares the server a full read, which sorts the whole queue. Two cases return false at once, and so get the
+     * full read: a short queue, where the nearest key is often gone already, and a marker as the nearest key, because
+     * only the full read starts an orphan's quarantine.
      */
     private boolean isStillFarBack(QueueView last) throws StoreFailure, InterruptedException {
         return last.revision() == 0
@@ -121,7 +123,11 @@ final class QueueWait {
                 && entry.isStillBehind(last.nearest(), settings.step(patience));
     }
 
-    /** Retries while the key may still exist, which keeps the position. */
+    /**
+     * Pauses before a retry if the store is unavailable, and otherwise throws. The claim's key may outlast a short
+     * outage, so retrying keeps the waiter's position. A waiter that still has patience also throws once the outage has
+     * lasted for the outage tolerance, or for so long that the key may have expired.
+     */
     private void retryOrThrow(StoreFailure failure) throws StoreFailure, InterruptedException {
         if (outageEnd == null) {
             long leaseNanos =

@@ -50,7 +50,8 @@ final class Release {
                 return delete(keys, claim, null, false, limit);
             }
             if (state.needsMarker(settings.now())) {
-                // The engine releases a lost lease at once, but the holder may work until its deadline.
+                // The key has vanished, and the engine releases such a lost lease at once. The holder may still work
+                // until its deadline, so the marker must stay to keep others out. The keeper deletes it then.
                 if (claims.isClosed()) {
                     throw StoreFailure.closed();
                 }
@@ -87,8 +88,9 @@ final class Release {
     }
 
     /**
-     * To find the oldest keys, every member sorts the whole queue. A granted claim needs only its own key, because no
-     * key can appear ahead of it.
+     * Returns a read that shows whether the claim held the lock, followed by the deletes of its keys. For a granted
+     * claim it reads only the claim's own key, because no key can appear ahead of it. For any other it reads the oldest
+     * keys, which is costly: every etcd member sorts the whole queue to find them.
      */
     private static List<RequestOp> readAndDelete(StoredLayout keys, Claim claim, @Nullable ClaimState state) {
         List<RequestOp> operations = new ArrayList<>();
@@ -97,7 +99,10 @@ final class Release {
         return operations;
     }
 
-    /** A newer key of the same owner has another position in the queue. */
+    /**
+     * Reads the key that was granted. If the owner has rejoined the queue since, its newer key is left out, because
+     * that key need not be first.
+     */
     private static RangeRequest.Builder ownKey(ClaimState state) {
         return Ops.key(state.key()).setMaxCreateRevision(state.token());
     }

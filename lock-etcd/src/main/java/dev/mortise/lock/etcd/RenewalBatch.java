@@ -138,7 +138,10 @@ final class RenewalBatch {
         return retry;
     }
 
-    /** Reuses a recent response that an earlier call had no time to confirm. */
+    /**
+     * Sends a keep-alive for each lease, and returns those that succeeded. If an earlier call got a response recently
+     * but had no time for the read that confirms it, that response is used and no new keep-alive is sent.
+     */
     private Map<SharedLease, KeepAlive> keepAlive(List<SharedLease> leases, Deadline limit)
             throws InterruptedException {
         long sent = settings.now();
@@ -170,7 +173,9 @@ final class RenewalBatch {
     }
 
     /**
-     * Returns false if the key exists but its lease is unconfirmed. A new leader may not have loaded the lease yet.
+     * Records the claim as live, ended or expired. Returns false, and records nothing, if its key exists but no
+     * keep-alive of its etcd lease is confirmed. Even a lease that was not found does not end the claim, because a new
+     * leader may not have loaded that lease yet.
      */
     private boolean recordResult(Held held, List<Entry> key, @Nullable KeepAlive keepAlive, long term) {
         ClaimState state = held.state();
