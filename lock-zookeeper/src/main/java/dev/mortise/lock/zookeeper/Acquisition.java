@@ -87,8 +87,11 @@ final class Acquisition {
     }
 
     /**
-     * The limit covers only the join, so that waiters in the store's queue do not hold up other names. A request that has
-     * timed out still waits at the server, so it keeps its permit until the response or the connection's end.
+     * Joins the queue with a permit from {@link #joins}. The permit does not cover the wait that follows. Otherwise the
+     * waiters for one busy lock could use up the permits and delay the acquires of other names.
+     *
+     * <p>A request that has timed out here is still queued at the server. Its permit is therefore returned only when
+     * the response arrives or the connection ends.
      */
     private boolean join(QueueEntry entry, Deadline until) throws StoreFailure, InterruptedException {
         long entered = joins.enter(until);

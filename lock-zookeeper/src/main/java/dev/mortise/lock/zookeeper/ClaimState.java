@@ -144,7 +144,10 @@ final class ClaimState {
         }
     }
 
-    /** Takes over the caller's use of the session, even if this throws. */
+    /**
+     * Binds the claim to a session that already counts the caller as a user. {@link #leaveSession} ends that use, so
+     * the caller must not end it, even if this method throws.
+     */
     synchronized void joinSession(Session session) throws StoreFailure {
         this.session = session;
         requireNotOver();

@@ -13,9 +13,9 @@ import org.apache.zookeeper.Watcher;
  * them are gone.
  *
  * <p>If few nodes are ahead, the claim's own node is watched first, and then each of them. A server reports deletes in
- * order, and before any later response. If the last node ahead is reported deleted and the claim's own node is not,
- * that node was first at that moment, and the queue need not be read. A broken connection loses this order, and the
- * queue must then be read. Thread-safe.
+ * order, and before any later response. So if all nodes ahead are reported deleted and the claim's own node is not, the
+ * claim was first at that moment, and the queue need not be read. A broken connection loses this order, and the queue
+ * must then be read. Thread-safe.
  */
 final class Predecessors implements Watcher {
     /**
@@ -83,7 +83,10 @@ final class Predecessors implements Watcher {
         }
     }
 
-    /** A read found the node gone. If no event has reported that, one was lost, and others may have been. */
+    /**
+     * Records that a periodic read found a watched node gone. If no watch event has reported that, the event was lost.
+     * Other events may have been lost too, so the waiter must read the queue before it takes the lock.
+     */
     void missing(String path) {
         synchronized (this) {
             uncertain |= left.contains(path);

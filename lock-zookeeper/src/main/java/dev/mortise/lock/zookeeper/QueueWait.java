@@ -227,8 +227,10 @@ final class QueueWait {
     }
 
     /**
-     * Near 2^31 the sequence overflows, so the container must be recreated. It empties, because no claim with such a
-     * number is granted.
+     * Handles a node whose sequence number is close to the overflow at 2^31, or past it. Only a new container restarts
+     * the numbers, so the claim deletes its node and tries to delete the container. That fails while other nodes
+     * remain, but the container does empty, because no claim with such a number is granted. Returns null if the claim
+     * should join the queue again.
      */
     private @Nullable Attempt restartSequence(Session session) throws StoreFailure, InterruptedException {
         if (!release.removeWithRetries(state, Deadline.after(settings.callTimeout()), false)) {

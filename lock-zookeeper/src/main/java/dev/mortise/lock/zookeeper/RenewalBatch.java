@@ -127,7 +127,9 @@ final class RenewalBatch {
         }
 
         /**
-         * Writes to the first node, which proves the session. The reads of the others follow it, so they are as fresh.
+         * Writes to the first claim's node, and only reads the others. A read alone proves nothing, because a server
+         * that is cut off from the leader still serves reads. These reads follow the write in the same session, so if
+         * the write succeeds, they are at least as recent as it is.
          */
         void send() {
             asked = settings.context().nanoTime();

@@ -84,10 +84,11 @@ public final class SessionProof {
     }
 
     /**
-     * Call before resuming the session, which replaces its timeout even if the response is lost.
+     * Call before resuming the session on a server. That server replaces the session's timeout, perhaps with a shorter
+     * one, even if its response is lost. Until {@link #resumed} is called, new leases therefore end by {@code newEnd}.
      *
-     * @param newEnd the earliest end that it can get
-     * @return false if a holder relies on it for longer
+     * @param newEnd the earliest time at which the session could end after it is resumed
+     * @return false if a lease that was already granted lasts beyond {@code newEnd}; do not resume the session then
      */
     synchronized boolean mayResume(long newEnd) {
         if (promised - newEnd > 0) {
