@@ -94,7 +94,8 @@ final class AdvisoryRelease {
 
     private static boolean takeTurn(ClaimState state, Deadline end) {
         while (!end.part(GRACE_NANOS).awaitUninterruptibly(state.mutex()::tryLock)) {
-            // Abort the other call instead of waiting for its timeout. Between two slices it has no session.
+            // Another call on this claim has the mutex. Abort its session instead of waiting for its timeout. A waiting
+            // acquire has no session between two of its waits, so an abort can miss and is repeated.
             state.abortCall();
             if (end.isOver()) {
                 return false;
@@ -109,7 +110,8 @@ final class AdvisoryRelease {
         SQLException failure = null;
         boolean effect = false;
         if (session != null && state.isOver()) {
-            // The server may end the session during the statement, leaving the outcome unknown.
+            // The lease has run out, so the server may end this idle session at any moment. If that happened during the
+            // release, its outcome would be unknown. Clear the row over another session instead.
             sessions.discard(session);
             session = null;
         }

@@ -39,8 +39,9 @@ public abstract class ServerSession implements Session {
     }
 
     /**
-     * Refuses a connection with the caller's transaction open in it, which switching auto-commit on would commit. Ends one
-     * that the pool began, for example with a test query.
+     * Ensures that a borrowed connection has no open transaction, because {@link #borrow} then switches auto-commit on,
+     * which would commit it. If the transaction may be the application's, this method throws and leaves it untouched.
+     * If the pool began it, for example with a test query, this method ends it.
      */
     public abstract void requireNoTransaction() throws SQLException;
 
@@ -67,8 +68,9 @@ public abstract class ServerSession implements Session {
     }
 
     /**
-     * Changes settings of a borrowed session until {@link #close}. It uses SQL, because after a JDBC setter a pool resets
-     * the connection to the pool's default, which need not be the value that it had.
+     * Changes settings of a borrowed session until {@link #close}, which runs {@code restore}. Both steps use SQL and
+     * not the JDBC setters. A pool notices a setter, and later resets that setting to the pool's default, which may
+     * differ from the value that the connection had before.
      */
     public final void change(String set, String restore) throws SQLException {
         undo = restore;

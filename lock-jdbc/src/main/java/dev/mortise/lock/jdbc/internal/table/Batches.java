@@ -112,7 +112,10 @@ final class Batches {
                 .toList();
     }
 
-    /** Returns no rows on a failure, which must not hide the grants of the same batch. */
+    /**
+     * Reads the rows of the names that the batch did not grant. If the read fails, it returns no rows, and those calls
+     * run alone. Throwing would also fail the calls that the same batch has already granted.
+     */
     private List<Map.Entry<String, Row>> lookUp(Map<String, Request> refused, Call call) throws InterruptedException {
         try {
             return refused.isEmpty()
@@ -152,8 +155,8 @@ final class Batches {
     }
 
     /**
-     * Tries the work once, because its callers cannot be interrupted meanwhile. Returns empty if the database was busy or
-     * rejected it, for which a single row may be to blame.
+     * Sends the work without retries, because the callers in a batch cannot be interrupted while it runs. Returns empty
+     * if the database was busy or rejected the statement. A single row may be the cause, so each call then runs alone.
      */
     private <T> Optional<T> send(SqlEffect effect, Call call, Work<T> work) throws StoreFailure, InterruptedException {
         try {

@@ -33,7 +33,10 @@ final class TableAcquisition {
     /** Names that this client recently released and has not tried to acquire since. */
     private final Set<String> recentlyReleased = Collections.synchronizedSet(Collections.newSetFromMap(lru()));
 
-    /** The owners of recent acquires. Forgetting one costs a wait for the disk at its release. */
+    /**
+     * The owners of recent acquires, whose releases need not be durable. If an owner drops out of this set, its release
+     * is durable anyway, which only costs a wait for the disk.
+     */
     private final Set<String> acquirers = Collections.synchronizedSet(Collections.newSetFromMap(lru()));
 
     private final Dialect dialect;

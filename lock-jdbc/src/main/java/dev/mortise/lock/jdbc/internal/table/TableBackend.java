@@ -145,8 +145,9 @@ public final class TableBackend implements LockBackend {
 
     public boolean release(Claim claim, Duration limit) {
         String name = StoredLayout.encode(claim.name());
-        // If a crash restores an ordinary lease, it just expires. A reservation, ticket or record ends
-        // by the release of its heir, which is the user's result.
+        // The release of an acquired lease need not wait for the disk: if a database crash undoes it, the lease just
+        // expires. Any other claim may be an heir, whose release ends a reservation, a ticket or a once record. The
+        // user relies on that result, so it must survive a crash.
         boolean durable = !acquisition.forget(claim);
         boolean live = connections.uninterrupted(
                 limit,
