@@ -66,7 +66,7 @@ final class Acquisition {
      */
     private record Reply(@Nullable Grant grant, long rest, long sent) {}
 
-    /** What a request does with the lock's queue if it is refused. */
+    /** What an acquire request does with the caller's place in the waiters' queue if another owner holds the lock. */
     private sealed interface QueueStep {}
 
     private record StayOut() implements QueueStep {}
@@ -110,7 +110,8 @@ final class Acquisition {
                 if (waiter == null) {
                     waiter = waiters.join(keys.channel(), claim.owner());
                 }
-                // The subscription may have started after this request was sent.
+                // A waiter can rely on a notification only if it is queued and subscribed. Otherwise it must ask
+                // again before it sleeps, even if the subscription has started since this request was sent.
                 if (!queued || !waiters.isSubscribed(keys.channel())) {
                     if (!subscriber.subscribe(
                             waiter, end.part(settings.context().callTimeout()))) {
@@ -121,7 +122,7 @@ final class Acquisition {
                         }
                         end = Deadline.after(0);
                     }
-                    // A release before the subscription was missed, so retry.
+                    // This waiter was not notified of a release that came before its subscription, so it asks again.
                     continue;
                 }
                 // A key expires only after its last millisecond.
@@ -131,7 +132,8 @@ final class Acquisition {
                 }
                 requireOpen(keys, claim, queued);
                 if (token > 0) {
-                    // A release passed the lock to the last request, so the lease began after that was sent.
+                    // The holder's release handed the lock to this waiter. It did so after the waiter's last request
+                    // had arrived, so it is safe to count the lease from when that request was sent.
                     return Attempt.granted(claim.granted(Duration.ofMillis(leaseMillis), token, reply.sent()));
                 }
             }
@@ -185,7 +187,7 @@ final class Acquisition {
         try {
             Response response = settings.replicas() == 0
                     ? pipelines.run(settings.slot(keys), deadline, Script.ACQUIRE, scriptKeys, arguments)
-                    // WAIT must follow on the grant's connection.
+                    // WAIT covers only the writes of its own connection, so it must follow the acquire on the same one.
                     : connections.call(
                             Connections.Lane.ACQUIRES, settings.slot(keys), null, deadline, (connection, wait) -> {
                                 long sent = settings.context().nanoTime();
@@ -228,8 +230,9 @@ final class Acquisition {
     }
 
     /**
-     * Pipelines the release and the next local waiter's acquire. Sends only the release if other clients are waiting,
-     * because they would starve, or if a grant needs replicas.
+     * Releases {@code claim} and acquires for {@code next}, a waiter of this client, in one round trip. Sends only the
+     * release if other clients are waiting, because they would starve while this client passes the lock among its own
+     * waiters. It also sends only the release if a grant must wait for replicas.
      */
     boolean releaseAndAcquire(Claim claim, Claim next, Consumer<Attempt> passed) {
         StoredLayout keys = settings.keys(claim.name());
@@ -257,7 +260,8 @@ final class Acquisition {
                                                     acquireArguments(next.owner(), leaseMillis, new StayOut()))));
                             // Handle the acquire first, so that a failed release cannot hide a grant.
                             if (both.get(1) instanceof Long && both.get(0) instanceof Long given && given < 0) {
-                                // Other clients wait, so the local waiter must join their queue itself.
+                                // The release handed the lock to a queued waiter, so the acquire was refused. Report no
+                                // result for it: the local waiter then sends its own request, and joins the queue.
                                 return given;
                             }
                             if (both.get(1) instanceof Long rest) {

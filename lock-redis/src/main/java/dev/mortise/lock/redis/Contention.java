@@ -27,8 +27,9 @@ final class Contention {
     }
 
     /**
-     * Waits for the end of the other clients' head start, within the patience. The releasing client would otherwise
-     * always win.
+     * If this client has just released the lock while other clients were waiting, pauses until their head start ends,
+     * but no longer than the patience. They must first receive the notification, so without the pause this client would
+     * nearly always take the lock again.
      */
     void letOthersFirst(StoredLayout keys, Deadline patience) throws InterruptedException {
         Long until = headStartUntil.isEmpty() ? null : headStartUntil.remove(keys.channel());

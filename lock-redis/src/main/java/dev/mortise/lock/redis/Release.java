@@ -30,8 +30,9 @@ final class Release {
     private final AtomicBoolean warnedOfPublishFailure = new AtomicBoolean();
 
     /**
-     * Queued owners with a request that got no response, and the time by which it must have arrived. Their release
-     * writes a released key, so that the late request cannot take the lock again.
+     * The owners that were queued when one of their acquire requests got no response, each with the time by which that
+     * request must have reached the server. Such a request could arrive after the owner's release and take the lock
+     * again. The release therefore writes a {@code released} key, which makes the server refuse it.
      */
     private final Map<String, Long> unanswered = new ConcurrentHashMap<>();
 
@@ -70,8 +71,9 @@ final class Release {
     }
 
     /**
-     * Removes a waiter from the queue immediately. The engine's release may come only after the lock was passed to this
-     * waiter, and never comes after a close.
+     * Releases the claim of an acquire that is being abandoned, without waiting for the engine to do so. Until the
+     * engine's release, a holder could hand the lock to this waiter, which no longer wants it. After a close, the
+     * engine sends no release at all.
      *
      * @return whether the store acknowledged the release
      */

@@ -70,7 +70,8 @@ final class RenewalBatch {
     private void renewInParallel(Collection<List<Request>> groups, Deadline wait, Results results)
             throws StoreFailure, InterruptedException {
         BackgroundTasks background = connections.background();
-        // The tasks get a slightly shorter limit, so that the caller learns the cause of a timeout.
+        // The tasks time out slightly before the caller stops waiting, so that the caller can report their failure,
+        // which names the cause.
         Deadline limit = Deadline.after(wait.left() / 16 * 15);
         List<CompletableFuture<?>> calls = new ArrayList<>();
         for (List<Request> group : groups) {
@@ -98,7 +99,8 @@ final class RenewalBatch {
      */
     private void renewAndFollow(List<Request> group, Deadline wait, Results results) {
         Map<Redirect, List<Request>> redirected = renewAt(null, group, wait, results);
-        // Confirmed renewals must not wait long for the rest.
+        // The caller gets the renewals that are already confirmed only when this task ends or its own wait runs out.
+        // Limit the redirected ones, so that a slow target does not hold those results back.
         Deadline some = wait.part(quarter());
         redirected.forEach((target, leases) -> renewAt(target, leases, some, results));
     }

@@ -38,8 +38,9 @@ public final class Waiters {
     private static final long STAGGER_NANOS = TimeUnit.MICROSECONDS.toNanos(100);
 
     /**
-     * How long a waiter relies on notifications before it sends another request. A deleted key publishes nothing, and a
-     * dropped connection delivers nothing. With the {@code PING} before it, this stays below one request a second.
+     * How long a waiter waits for a notification before it sends another acquire request. It must poll, because a
+     * deleted key publishes nothing, and a dropped connection delivers nothing. Each poll costs a {@code PING} and the
+     * acquire, which at this interval is less than one request a second.
      */
     public static final Duration POLL = Duration.ofMillis(2500);
 
@@ -93,7 +94,9 @@ public final class Waiters {
         }
 
         /**
-         * Makes every waiter retry, because the first client in the queue may have given up or died.
+         * Makes every waiter of this name retry, after a delay that grows with this client's position in the queue.
+         * Clients further back must retry too: if the first one has given up or died, the lock would otherwise stay
+         * free until their next poll.
          *
          * @param queue the ids of the waiting clients, in the order in which they should retry
          */
@@ -327,7 +330,10 @@ public final class Waiters {
         }
     }
 
-    /** The message is {@code request token owner}. A waiter that has retried since gets the grant in that response. */
+    /**
+     * Gives a waiter the token of a hand-off. The message is {@code request token owner}. If the waiter has sent a
+     * newer request than the one named, the message is ignored, because the response to that request carries the grant.
+     */
     private void onGrant(String message) {
         int first = message.indexOf(' ');
         int second = message.indexOf(' ', first + 1);
