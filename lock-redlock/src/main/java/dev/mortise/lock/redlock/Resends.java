@@ -7,8 +7,9 @@ import dev.mortise.lock.spi.BackendContext;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides whether one call is sent again. Connections that a firewall dropped are noticed only by a timeout, and the
- * next request gets new ones. Used by the calling thread only.
+ * Decides whether one call is sent again after a failure. A resend can succeed even after a timeout: the client notices
+ * only by that timeout that a firewall has dropped its connections, and the next request gets new ones. Used by the
+ * calling thread only.
  */
 final class Resends {
     /** How many immediate failures are retried. A connection may be replaced just after a request was sent on it. */

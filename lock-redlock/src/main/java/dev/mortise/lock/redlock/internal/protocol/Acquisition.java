@@ -84,7 +84,10 @@ public final class Acquisition {
     @GuardedBy("this")
     private final SplitVote split;
 
-    /** The owner's keys up to this token may be deleted at any time, so every proposal is larger. */
+    /**
+     * The largest token that this owner has withdrawn. A delayed withdrawal can still delete the owner's keys up to
+     * this token, so every new proposal must be larger.
+     */
     @GuardedBy("this")
     private long withdrawn;
 
@@ -95,7 +98,11 @@ public final class Acquisition {
     @GuardedBy("this")
     private int contestedRound;
 
-    /** The number of threads that are sending. A decision waits for them, so that no release precedes its proposal. */
+    /**
+     * The number of threads that are still sending a proposal to the servers. An action that is decided meanwhile waits
+     * in {@link #afterwards}. Otherwise its release could reach a server before the proposal, whose key would then
+     * stay.
+     */
     @GuardedBy("this")
     private int sending;
 
@@ -152,7 +159,10 @@ public final class Acquisition {
         return outcome;
     }
 
-    /** Runs the work when a majority has no proposal of this attempt pending. */
+    /**
+     * Runs the work once a majority of the servers has no proposal of this attempt pending, or at the time limit of
+     * {@link Quorum#afterMajority}.
+     */
     public void afterResponses(Runnable work) {
         List<CompletableFuture<?>> all = new ArrayList<>();
         synchronized (this) {
@@ -253,7 +263,10 @@ public final class Acquisition {
         run(what);
     }
 
-    /** Applies to the responses of earlier rounds too. */
+    /**
+     * Records what a response or failure shows about the server and about leftover keys. Runs for late responses of
+     * earlier rounds too, although they no longer count as votes.
+     */
     private void learnFrom(int node, @Nullable Vote vote, @Nullable Throwable failure) {
         if (vote != null) {
             health.learn(node, vote);
@@ -315,7 +328,7 @@ public final class Acquisition {
             return refuse(tally);
         }
         long elapsed = quorum.now() - sent;
-        // Without a holder, the token was only too small, so more rounds are allowed.
+        // If no server reports a rival's key, the attempt needs only a better token, so it gets more rounds.
         boolean more = round - withdrawnRound < (tally.held() == 0 ? 3 * ROUNDS : ROUNDS) && elapsed < budget;
         int possible = tally.ok() + (more ? tally.behind() : 0);
         if (tally.ok() + left < majority && possible >= majority) {
@@ -354,7 +367,8 @@ public final class Acquisition {
             return withdraw();
         }
         if (tally.held() + tally.garbage() > 0 && contestedRound < round) {
-            // Rivals that all wait for an unresponsive server would block each other until they time out.
+            // The vote is split, and some servers have not responded. If every rival kept its keys while it waited for
+            // them, all would block each other until the timeout. So this attempt waits only briefly, and withdraws.
             int number = round;
             contestedRound = number;
             quorum.after(CONTESTED_WAIT_NANOS, () -> contested(number));
@@ -363,7 +377,8 @@ public final class Acquisition {
     }
 
     private Runnable giveUp(Tally tally, long elapsed) {
-        // A short lease can end the attempt before any server has timed out. A minority's keys then prove no holder.
+        // With a lease shorter than the node timeout, the attempt can end while servers may still respond. A rival's
+        // keys at a minority then do not prove that the lock is held, so they are no reason to report "held".
         boolean cutShort = elapsed >= cap && cap < quorum.nodeTimeout();
         if (tally.held() > 0 && !cutShort) {
             return refuse(tally);

@@ -18,7 +18,10 @@ final class Confirmations {
         absent = new int[claims];
     }
 
-    /** A server without valid state may still have the keys and rejoin, so it counts neither way. */
+    /**
+     * Counts one server's response. A server that has lost its state reports no claims, and so counts neither as having
+     * a claim nor as lacking it: it may still have the keys, and rejoin.
+     */
     void add(Renewed response) {
         int[] counts = present.computeIfAbsent(response.generation(), any -> new int[absent.length]);
         for (int i = 0; i < response.live().size(); i++) {

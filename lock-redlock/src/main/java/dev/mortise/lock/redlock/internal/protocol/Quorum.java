@@ -97,8 +97,9 @@ public final class Quorum {
     }
 
     /**
-     * Like {@link #after}, for the end of a round. While a majority is slow, the round waits for up to three more node
-     * timeouts: the responses are on their way, and a round that gave up would only be sent again.
+     * Like {@link #after}, for the timeout of a round. While a majority of the servers is slow but still responding,
+     * the timeout is extended by up to three node timeouts. Their responses are on their way, and ending the round
+     * would only make the client send the same requests again.
      */
     Runnable afterRound(long nanos, Runnable work) {
         AtomicBoolean cancelled = new AtomicBoolean();
@@ -159,8 +160,9 @@ public final class Quorum {
     }
 
     /**
-     * The time after which no attempt can still count a vote from before a data loss. It runs on the client's ticker,
-     * because a step of the server's clock could shorten it.
+     * How long to wait after a server has lost its data, in nanoseconds, until no attempt can still count a vote that
+     * the server cast before the loss. Measure the wait on the client's ticker, because a step of the server's clock
+     * could shorten it.
      */
     long settling() {
         return terms.attemptMillis() * MILLI + margin(terms.attemptMillis());

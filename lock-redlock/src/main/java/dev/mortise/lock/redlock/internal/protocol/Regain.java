@@ -164,7 +164,8 @@ public final class Regain {
                     }
                 }
             }
-            // The release may have overtaken this request.
+            // These claims were released while this request was in flight. If the release reached the server first,
+            // this request may have created the key again, so release it once more.
             for (Kept claim : released) {
                 CompletableFuture<Boolean> unused = pending.releaseAt(node, claim.name(), claim.owner());
             }

@@ -47,7 +47,8 @@ final class Release {
                         if (noMajority != null) {
                             result.completeExceptionally(noMajority);
                         } else {
-                            // The servers that did not respond may have been the rest of a majority.
+                            // Report a live claim if a key was removed, unless so many servers lacked it that no
+                            // majority can have had it. Servers that did not respond may have had the key.
                             result.complete(removed[0] > 0 && none[0] <= quorum.size() - quorum.majority());
                         }
                     }

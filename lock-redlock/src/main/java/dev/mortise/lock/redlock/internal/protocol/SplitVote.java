@@ -9,8 +9,9 @@ import java.util.SplittableRandom;
 /** Decides whether one attempt retries when no owner has a majority, and after what pause. Not thread-safe. */
 final class SplitVote {
     /**
-     * After this time, a rival's unchanged key belongs to a holder or a crashed client. A rival that is retrying
-     * changes its token sooner.
+     * How long a rival's key must stay unchanged before this attempt stops retrying because of it. A rival that is
+     * itself retrying after a split vote changes its token sooner, so a key that lasts this long belongs to a holder or
+     * a crashed client.
      */
     private static final long LASTING_NANOS = 100 * MILLI;
 

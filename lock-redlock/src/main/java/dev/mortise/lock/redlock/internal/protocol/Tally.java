@@ -9,8 +9,8 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The votes of one round so far. Counts those of the most frequent generation, since no other can reach a majority
- * sooner.
+ * The votes of one round so far. Only servers of the same membership generation can form a majority. The tally
+ * therefore counts the generation with the most votes, which is the closest to one, and ignores the others.
  */
 final class Tally {
     /** The number of servers at which the owner already has a key, by token. */

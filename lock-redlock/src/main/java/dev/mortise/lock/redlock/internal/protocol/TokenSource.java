@@ -13,7 +13,10 @@ public final class TokenSource {
     /** The largest token known to be in use, of any name. */
     private long seen;
 
-    /** The largest difference between a known token and the ticker's reading when it was seen, in microseconds. */
+    /**
+     * The largest value so far of a reported token minus the ticker's reading when it was reported, in microseconds.
+     * Added to the current reading, it estimates the token that the client with the fastest clock would propose now.
+     */
     private long pace = Long.MIN_VALUE;
 
     /** Whether a server has refused a token as too far ahead. The wall clock is not used after that. */
