@@ -46,12 +46,17 @@ final class CombiningBackend extends MongoBackend {
     private static final int SENDERS = 2;
 
     /**
-     * A held name fails in its batch, and is sent again after up to two writes. With twice the 32 acquires that can be
-     * in flight ahead of it, it would have waited as long anyway.
+     * How many calls may be in progress before further acquires are batched. Batching slows the acquire of a held lock:
+     * it waits for up to two bulk writes, fails in its batch, and is then sent alone. This limit is twice the 32
+     * acquires that {@link MongoBackend} sends at once, so beyond it an unbatched acquire would wait as long for its
+     * turn.
      */
     private static final int MOST_ALONE = 64;
 
-    /** Releases have no such second request, and are batched from an eighth of that number. */
+    /**
+     * Divides the limit above for calls that are batched early: releases, and acquires during an overload. A release of
+     * a live claim needs no second request after its batch, so it has less to lose than an acquire.
+     */
     private static final int EARLY = 8;
 
     private static final int MOST_REFUSALS = 64;
@@ -63,12 +68,17 @@ final class CombiningBackend extends MongoBackend {
     private final AtomicInteger acquiring = new AtomicInteger();
     private volatile int mostAlone;
 
-    /** A refusal adds one and a grant subtracts two. Above half the maximum, most recent acquires were refused. */
+    /**
+     * A score of recent acquires: a refusal adds one, and a grant subtracts two. Above half of {@link #MOST_REFUSALS},
+     * most of them were refused. Acquires are then not batched, because each refused one would have to be repeated
+     * alone.
+     */
     private final AtomicInteger refusals = new AtomicInteger();
 
     /**
-     * From a transient failure until no acquire is in progress. Acquires are then batched early too: alone, they cost the
-     * server several times as much, and leave the batches too small a share of it.
+     * Set by a transient failure, and cleared when an acquire starts with no other in progress, or by a permanent
+     * failure. While it is set, acquires are batched as early as releases. An acquire that is sent alone costs the
+     * server several times as much, so many of them would starve the batches of an overloaded server.
      */
     private volatile boolean overloaded;
 
@@ -187,7 +197,11 @@ final class CombiningBackend extends MongoBackend {
         }
     }
 
-    /** The upsert of a lock that has an owner fails with a duplicate key. The read after the writes gets the tokens. */
+    /**
+     * Grants the locks that have no owner. For any other lock the filter matches nothing, so the upsert tries to insert
+     * a second document, and fails with a duplicate key. A bulk write returns no documents, so a read afterwards gets
+     * the tokens.
+     */
     private Map<Claim, Attempt> acquireAll(MongoDatabase database, List<Claim> claims) {
         long since = context.nanoTime();
         List<Claim> failed = new ArrayList<>();
@@ -214,7 +228,11 @@ final class CombiningBackend extends MongoBackend {
         return granted;
     }
 
-    /** A bulk write only counts its matches, so each leaves the batch's id in the field {@code freed}. */
+    /**
+     * Releases the claims that are live. A bulk write reports how many documents matched, but not which. Each release
+     * therefore writes the batch's id to the field {@code freed}, and if the count is short, a read finds those that
+     * matched.
+     */
     private Map<Claim, Release> releaseAll(MongoDatabase database, List<Claim> claims) {
         long batch = Ids.uuid().getLeastSignificantBits();
         Bson unexpired = Filters.expr(op("$gte", "$until", NOW));
@@ -259,7 +277,11 @@ final class CombiningBackend extends MongoBackend {
         }
     }
 
-    /** Finds nothing without majority reads. The acquires are then repeated alone, and keep their tokens. */
+    /**
+     * Reads the locks of these claims that meet the condition. If the server does not support majority reads, returns
+     * nothing and turns batching off. The batch's acquires are then repeated alone, and get the tokens that the batch
+     * has already written.
+     */
     private Map<String, Document> read(MongoDatabase database, List<Claim> claims, Bson condition) {
         Map<String, Document> locks = new HashMap<>();
         try {

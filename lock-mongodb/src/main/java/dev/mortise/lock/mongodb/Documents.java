@@ -101,7 +101,10 @@ final class Documents {
         return in(database).updateOne(live, free).getMatchedCount() == 1;
     }
 
-    /** The remaining lease; negative if it has expired. A request that was blocked has an outdated time. */
+    /**
+     * The remaining lease; negative if it has expired. The result is capped at the lease, because a request that was
+     * blocked at the server keeps its earlier time in {@code at}, while another may have written {@code until} since.
+     */
     static Duration rest(Document lock) {
         long rest = lock.getDate("until").toInstant().toEpochMilli()
                 - lock.getDate("at").toInstant().toEpochMilli();

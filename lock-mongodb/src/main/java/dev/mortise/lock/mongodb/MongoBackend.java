@@ -139,7 +139,8 @@ class MongoBackend implements LockBackend {
         if (requests.sendUninterruptibly(operation, deadline, database -> Documents.freeIfLive(database, claim))) {
             return true;
         }
-        // A deposed primary may have missed the claim, and only a write shows that.
+        // Nothing matched, but a deposed primary that never saw the claim would say the same. Repeat the release with a
+        // request that always writes, because such a primary cannot get a majority to acknowledge a write.
         Document free = new Document("owner", "").append("until", op("$min", "$until", NOW));
         Document lock = requests.sendUninterruptibly(
                 operation, deadline, database -> Documents.change(database, claim.name(), FREE, ownedBy(claim), free));
@@ -156,7 +157,8 @@ class MongoBackend implements LockBackend {
             for (int i = 0; i < all.size(); i += RENEWALS_PER_REQUEST) {
                 List<Grant> some = new ArrayList<>(all.subList(i, Math.min(all.size(), i + RENEWALS_PER_REQUEST)));
                 long since = context.nanoTime();
-                // The server only counts its matches. If one is missing, find it and renew the others again.
+                // The server reports how many claims it renewed, but not which. If the count is short, read which
+                // claims are still live, report the others as ended, and renew the live ones again.
                 while (!some.isEmpty() && !requests.send("renew", deadline, database -> renewAll(database, some))) {
                     Set<List<Object>> found = requests.send(
                             "renew",

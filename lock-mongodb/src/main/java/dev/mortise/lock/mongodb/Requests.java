@@ -71,7 +71,10 @@ final class Requests {
         budget = callTimeout.toNanos() / 10 * 9; // The rest is for scheduling delays.
     }
 
-    /** A standalone server acknowledges a write for a majority before it is in the journal, and a crash then loses it. */
+    /**
+     * Makes later writes wait for the journal with {@code w: 1} instead of a majority. A standalone server acknowledges
+     * a majority write before it is in the journal, so a crash could lose it.
+     */
     void toStandaloneServer() {
         standalone = true;
     }
@@ -144,7 +147,10 @@ final class Requests {
                 store, operation + ": closed", "open a new client", /* mayHaveTakenEffect= */ false, null);
     }
 
-    /** Any failure may follow an attempt that took effect, because the driver retries writes. */
+    /**
+     * Translates a driver's exception. The result always says that the request may have taken effect, because the
+     * driver retries writes: an earlier attempt may have succeeded, whatever error the last one got.
+     */
     private LockStoreException failure(String tried, MongoDatabase database, RuntimeException e) {
         int code = e instanceof MongoServerException response ? response.getCode() : 0;
         boolean refused = e instanceof MongoSecurityException ? !isOutage(e.getCause()) : code == UNAUTHORIZED;
