@@ -31,15 +31,6 @@ final class Waiter {
 
     private static final Logger LOG = System.getLogger("dev.mortise.lock");
 
-    /** The longest delay between the attempts of a short wait, as a multiple of the store's suggested delay. */
-    private static final int LONGEST_PAUSE = 16;
-
-    /** The time for which one holder has been in the way, divided by this, is the delay of a long wait. */
-    private static final int WAIT_PER_PAUSE = 8;
-
-    /** The limit of that delay. With jitter, it allows at most two requests a second. */
-    private static final long IDLE_PAUSE_NANOS = TimeUnit.SECONDS.toNanos(1);
-
     /** The longest time for which the requests of younger waits may overtake a request. */
     private static final long LONGEST_YIELD_NANOS = TimeUnit.SECONDS.toNanos(10);
 
@@ -51,6 +42,7 @@ final class Waiter {
     private final long end;
     private final Executor on;
     private final boolean isAsync;
+    private final RefusalBackoff backoff;
     private final Caller caller = Caller.of("acquire");
     private final CompletableFuture<Optional<Lease>> done = new CompletableFuture<>();
 
@@ -84,16 +76,9 @@ final class Waiter {
     private boolean awaitsHead;
 
     private @Nullable Hold granted;
-    private long pause;
     private long sentAt;
     /** When the only claim that can be flagged as never renewed was sent. */
     private long firstSentAt;
-
-    /** The latest end of the holder's lease, according to the last refusal. */
-    private long heldUntil;
-
-    /** The first refusal since the lock last changed hands, as far as the refusals show. */
-    private long heldSince;
 
     Waiter(
             EngineContext context,
@@ -111,6 +96,7 @@ final class Waiter {
         this.end = start + patience;
         this.on = on;
         this.isAsync = isAsync;
+        backoff = new RefusalBackoff(context.callTimeout(), context::jitter);
     }
 
     String name() {
@@ -346,40 +332,12 @@ final class Waiter {
         return false;
     }
 
-    /**
-     * Returns when to retry. The delay doubles while the same lease is in the way and resets when another has begun,
-     * because a lock that changes hands is soon free. Behind one holder, it is at least a fixed share of the time
-     * waited, up to {@link #IDLE_PAUSE_NANOS}. It never extends past the known end of the holder's lease.
-     */
-    long nextRetry(@Nullable Attempt held, long now) {
-        long shortest = held == null ? context.callTimeout() / 16 : Nanos.of(held.pause());
-        boolean first = pause == 0;
-        boolean another = false;
-        boolean changedHands = false;
-        if (held != null && held.rest().isPresent()) {
-            long rest = Nanos.of(held.rest().get());
-            // Another lease has begun if the earliest possible end of this one is after the latest possible end of the
-            // previous one.
-            long shift = sentAt + rest - heldUntil;
-            another = !first && shift > 1_000_000;
-            // A renewal moves the end by a third of the lease, so a smaller shift shows a new holder.
-            changedHands = another && shift < rest / 4;
-            heldUntil = now + rest;
-        }
-        pause = first || another ? shortest : Math.min(pause * 2, shortest * LONGEST_PAUSE);
-        if (first || changedHands) {
-            heldSince = now;
-        }
-        long wake =
-                now + context.jitter(Math.max(pause, Math.min((now - heldSince) / WAIT_PER_PAUSE, IDLE_PAUSE_NANOS)));
-        if (held != null && held.rest().isPresent()) {
-            wake = Nanos.earlier(wake, now + Nanos.of(held.rest().get()) + 1_000_000);
-        }
-        return wake;
+    long nextRetry(@Nullable Attempt refusal, long now) {
+        return backoff.nextRetry(refusal, sentAt, now);
     }
 
     void resetBackOff() {
-        pause = 0;
+        backoff.reset();
         isRetrying = false;
     }
 

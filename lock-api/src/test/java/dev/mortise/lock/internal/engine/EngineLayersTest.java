@@ -26,7 +26,7 @@ import org.junit.jupiter.api.Test;
 class EngineLayersTest {
     /** Bottom first. Every other class of the module is below these. */
     private static final List<List<String>> LAYERS = List.of(
-            List.of("Hold"),
+            List.of("Hold", "RefusalBackoff"),
             List.of("EngineContext"),
             List.of("LogLimit"),
             List.of("Undos", "Patience", "Marks", "LeaseLog", "Throttle"),
