@@ -2,7 +2,6 @@ package dev.mortise.lock.internal.engine;
 
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.internal.Nanos;
-import dev.mortise.lock.internal.Owners;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -40,8 +39,8 @@ final class Waiter {
     private final boolean isQueued;
     private final long start;
     private final long end;
-    private final Executor on;
     private final boolean isAsync;
+    private final LatestAttempt attempt;
     private final RefusalBackoff backoff;
     private final Caller caller = Caller.of("acquire");
     private final CompletableFuture<Optional<Lease>> done = new CompletableFuture<>();
@@ -51,34 +50,16 @@ final class Waiter {
     /** The order of arrival within this client. */
     private long number;
 
-    /** False if the current attempt is part of another caller's release request. */
-    private boolean sendsItself = true;
-
-    private @Nullable Claim claim;
-
-    /** The number of the last waiter that arrived before {@link #claim} was sent. */
-    private long lastWaiter;
-
-    private Gateway.@Nullable Call call;
     private Alarms.@Nullable Alarm alarm;
     private Alarms.@Nullable Alarm warning;
 
-    /** Undoes the claim of an abandoned call that does not return. */
-    private Alarms.@Nullable Alarm orphan;
-
     /** The request that waits in the throttle. It ends with {@link #alarm}. */
     private Throttle.@Nullable Request deferred;
-
-    /** The throttle's admission of the call in flight. */
-    private Throttle.@Nullable Request admitted;
 
     private boolean isRetrying;
     private boolean awaitsHead;
 
     private @Nullable Hold granted;
-    private long sentAt;
-    /** When the only claim that can be flagged as never renewed was sent. */
-    private long firstSentAt;
 
     Waiter(
             EngineContext context,
@@ -94,8 +75,8 @@ final class Waiter {
         this.isQueued = isQueued;
         this.start = context.now();
         this.end = start + patience;
-        this.on = on;
         this.isAsync = isAsync;
+        attempt = new LatestAttempt(context, name, options, on);
         backoff = new RefusalBackoff(context.callTimeout(), context::jitter);
     }
 
@@ -151,9 +132,8 @@ final class Waiter {
         return granted;
     }
 
-    /** Whether store calls run on the thread that waits for them. */
-    boolean runsOwnCalls() {
-        return on instanceof Workers.CallerExecutor here && here.isCallingThread();
+    LatestAttempt attempt() {
+        return attempt;
     }
 
     Duration left(long now) {
@@ -166,12 +146,12 @@ final class Waiter {
 
     /** Whether a request was sent within the patience, and is not overdue. Its refusal takes time to arrive. */
     boolean mayWaitInStore(long now) {
-        return state == State.CALLING && !isOver(sentAt) && !isOver(now - context.callTimeout() / 4);
+        return state == State.CALLING && !isOver(attempt.sentAt()) && !isOver(now - context.callTimeout() / 4);
     }
 
     /** Whether the request has outlasted the call timeout, as only a wait for a holder may. */
     boolean waitsForHolder(long now) {
-        return mayWaitInStore(now) && now - sentAt > context.callTimeout();
+        return mayWaitInStore(now) && now - attempt.sentAt() > context.callTimeout();
     }
 
     /** Whether the patience has ended in the queue, and only the head's result is still missing. */
@@ -219,17 +199,6 @@ final class Waiter {
         return deferred != null;
     }
 
-    void admit(Throttle.Request request) {
-        admitted = request;
-    }
-
-    /** Frees the slot of a call that has returned, or is not expected to. */
-    void freeSlot() {
-        if (admitted != null) {
-            admitted.end();
-        }
-    }
-
     /** Warns after one lease if this client's hold of the name is that of the waiting thread. */
     void watchForSelfDeadlock(Supplier<@Nullable Hold> ownHold) {
         warning = context.alarms().at(start + Nanos.of(options.lease()), () -> {
@@ -257,83 +226,22 @@ final class Waiter {
         state = State.QUEUED;
     }
 
-    /** Whether the next attempt is the first of a hold that one lease covers, on a store that can revoke. */
-    boolean needsNoRenewal() {
-        return claim == null
-                && options.holdAtMost() <= Nanos.of(options.lease())
-                && context.guarantees().outlivesClient();
-    }
-
-    /** Starts an attempt with a new owner. Unless {@link #send} follows, another caller's release carries it. */
+    /** See {@link LatestAttempt#begin}. */
     Claim beginAttempt(long lastWaiter, boolean neverRenewed) {
         assert context.holdsMutex();
         cancelAlarm();
-        call = null;
-        sendsItself = false;
         state = State.CALLING;
-        sentAt = context.now();
-        String owner = context.newOwner();
-        if (neverRenewed) {
-            owner = Owners.flagged(owner, Owners.Flag.NEVER_RENEWED);
-            firstSentAt = sentAt;
-        } else if (options.flag().isPresent()) {
-            owner = Owners.flagged(owner, options.flag().get());
-        }
-        Claim next = context.limited(Claim.of(name, owner, options.lease()), options.holdAtMost());
-        claim = next;
-        this.lastWaiter = lastWaiter;
-        return next;
-    }
-
-    void send(Claim claim, Duration patience, Gateway.Callback<Attempt> response) {
-        sendsItself = true;
-        call = context.gateway().acquire(claim, patience, on, response);
-    }
-
-    void adopt(Grant held, Claim heir, Gateway.Callback<Grant> response) {
-        context.gateway().adopt(held, heir, on, response);
-    }
-
-    boolean isLatest(Claim other) {
-        return claim != null && claim.equals(other);
-    }
-
-    void callReturned() {
-        context.alarms().cancel(orphan);
-        freeSlot();
+        return attempt.begin(lastWaiter, neverRenewed);
     }
 
     void interruptCall() {
-        if (state == State.CALLING && call != null) {
-            call.interrupt();
+        if (state == State.CALLING) {
+            attempt.interrupt();
         }
-    }
-
-    CompletableFuture<Void> abortCall() {
-        return call == null ? CompletableFuture.completedFuture(null) : call.abort();
-    }
-
-    /**
-     * Interrupts a call in progress, and undoes its claim if it does not return within the call timeout. Returns whether
-     * that call is this waiter's own.
-     */
-    boolean abandonCall(Undos undos) {
-        assert context.holdsMutex();
-        Claim sent = claim;
-        // A thread that runs its own calls gets here only if its call has not begun, and never will.
-        if (state == State.CALLING && (!runsOwnCalls() || !sendsItself) && sent != null) {
-            interruptCall();
-            orphan = context.alarms().at(context.now() + context.callTimeout(), () -> {
-                undos.releaseUnconfirmed(sent);
-                freeSlot();
-            });
-            return sendsItself;
-        }
-        return false;
     }
 
     long nextRetry(@Nullable Attempt refusal, long now) {
-        return backoff.nextRetry(refusal, sentAt, now);
+        return backoff.nextRetry(refusal, attempt.sentAt(), now);
     }
 
     void resetBackOff() {
@@ -342,21 +250,7 @@ final class Waiter {
     }
 
     Hold firstTurn(Grant grant, long now) {
-        if (Owners.has(grant.owner(), Owners.Flag.NEVER_RENEWED)) {
-            // A resent request restarts the lease, perhaps after a revoke has read the remaining time.
-            Grant first =
-                    grant.claim().granted(grant.lease(), grant.token(), Nanos.earlier(grant.since(), firstSentAt));
-            return new Hold(first, context.tokens(), 0, options.holdAtMost(), now, caller, options.reported());
-        }
-        // For an earlier attempt, the queue at the time of sending is no longer known.
-        return new Hold(
-                grant,
-                context.tokens(),
-                isLatest(grant.claim()) ? lastWaiter : 0,
-                options.holdAtMost(),
-                now,
-                caller,
-                options.reported());
+        return attempt.firstTurn(grant, caller, now);
     }
 
     boolean mayTakeTurnAfter(Hold hold, long now) {
@@ -383,7 +277,7 @@ final class Waiter {
         cancelAlarm();
         context.alarms().cancel(warning);
         if (granted == null && options.reported()) {
-            context.events().waited(name, claim == null ? "" : claim.owner(), context.now() - start, failure);
+            context.events().waited(name, attempt.owner(), context.now() - start, failure);
         }
     }
 }

@@ -30,6 +30,7 @@ class EngineLayersTest {
             List.of("EngineContext"),
             List.of("LogLimit"),
             List.of("Undos", "Patience", "Marks", "LeaseLog", "Throttle"),
+            List.of("LatestAttempt"),
             List.of("HoldTable", "Waiter"),
             List.of("Outages", "Doubts"),
             List.of("Verdicts"),
