@@ -57,7 +57,7 @@ public final class Combiner<Q, R> implements AutoCloseable {
 
     private final long callTimeoutNanos;
     private final Adapts adapts;
-    private final ResponseTime recent = new ResponseTime();
+    private final ResponseTime responseTime = new ResponseTime();
 
     private final IdleReset idle;
 
@@ -158,8 +158,9 @@ public final class Combiner<Q, R> implements AutoCloseable {
     /** Returns an empty list, and retires the sender, if no call is queued. */
     private synchronized List<Call> nextBatch() {
         List<Call> batch = new ArrayList<>();
-        long needed =
-                adapts == Adapts.SIZE_AND_RESERVE ? Math.max(leastNanos, recent.reserve(callTimeoutNanos)) : leastNanos;
+        long needed = adapts == Adapts.SIZE_AND_RESERVE
+                ? Math.max(leastNanos, responseTime.reserve(callTimeoutNanos))
+                : leastNanos;
         for (int bytes = 0; bytes < BATCH_BYTES && batch.size() < mostCalls && !queue.isEmpty(); ) {
             Call call = queue.remove();
             if (call.deadline.left() > needed && call.take()) {
@@ -212,9 +213,9 @@ public final class Combiner<Q, R> implements AutoCloseable {
         long took = System.nanoTime() - sent;
         boolean timedOut = !answered && took > leastNanos / 2;
         if (answered) {
-            recent.addRound(sent, sent + took);
+            responseTime.addRound(sent, sent + took);
         } else if (timedOut) {
-            recent.add(2 * took); // The response would have come later than the timeout.
+            responseTime.add(2 * took); // The response would have come later than the timeout.
         }
         if ((timedOut || took > callTimeoutNanos / 2) && calls > LEAST_CALLS) {
             mostCalls = Math.min(mostCalls, Math.max(LEAST_CALLS, calls / 2));
@@ -224,7 +225,7 @@ public final class Combiner<Q, R> implements AutoCloseable {
     }
 
     private synchronized void reset() {
-        recent.reset();
+        responseTime.reset();
         mostCalls = Integer.MAX_VALUE;
     }
 

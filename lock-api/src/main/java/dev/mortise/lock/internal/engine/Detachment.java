@@ -41,7 +41,8 @@ final class Detachment {
         Claim successor = hold.isLimited() ? successor(hold, grant) : null;
         try {
             Grant last = successor == null ? grant : replace(hold, grant, successor);
-            Optional<Boolean> unused = await((on, done) -> context.gateway().detached(last, on, done));
+            Optional<Boolean> unused =
+                    await((executor, done) -> context.gateway().detached(last, executor, done));
             return new Ticket(last.name(), last.owner(), last.token(), last.lease());
         } catch (LockStoreException e) {
             undo(hold, successor);
@@ -135,7 +136,8 @@ final class Detachment {
     private Grant replace(Hold hold, Grant grant, Claim successor) {
         for (int attempt = 1; ; attempt++) {
             try {
-                Optional<Grant> adopted = await((on, done) -> context.gateway().adopt(grant, successor, on, done));
+                Optional<Grant> adopted =
+                        await((executor, done) -> context.gateway().adopt(grant, successor, executor, done));
                 return adopted.orElseThrow(() -> context.api()
                         .leaseLost(context.api()
                                 .loss(null, grant.name(), hold.token(), Loss.Reason.REVOKED, context.store())));

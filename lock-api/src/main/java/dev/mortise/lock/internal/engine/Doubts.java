@@ -15,8 +15,8 @@ final class Doubts {
 
     private final Map<String, Set<Waiter>> inDoubt = new HashMap<>();
 
-    void holderSeen(String name, long lastWaiter) {
-        lastWitness.put(name, lastWaiter);
+    void holderSeen(String name, long lastWaiterNumber) {
+        lastWitness.put(name, lastWaiterNumber);
     }
 
     boolean sawHolder(Waiter waiter) {

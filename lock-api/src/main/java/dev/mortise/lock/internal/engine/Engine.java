@@ -170,7 +170,7 @@ public final class Engine {
         }
     }
 
-    CompletableFuture<Boolean> release(Hold hold, Executor on) {
+    CompletableFuture<Boolean> release(Hold hold, Executor executor) {
         CompletableFuture<Boolean> done = new CompletableFuture<>();
         boolean held = holds.isHeld(hold);
         context.lock();
@@ -185,10 +185,11 @@ public final class Engine {
                     waiters.grant(next, next.turnAfter(hold, now));
                     done.complete(true);
                 } else if (next == null) {
-                    context.gateway().release(hold.claim(), on, (live, error) -> released(hold, live, error, done));
+                    context.gateway()
+                            .release(hold.claim(), executor, (live, error) -> released(hold, live, error, done));
                 } else {
                     Claim claim = waiters.beginHandOff(next);
-                    context.gateway().release(hold.claim(), claim, on, (live, attempt, error) -> {
+                    context.gateway().release(hold.claim(), claim, executor, (live, attempt, error) -> {
                         context.lock();
                         try {
                             released(hold, live, error, done);

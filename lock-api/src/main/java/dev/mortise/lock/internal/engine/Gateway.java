@@ -18,21 +18,21 @@ import org.jspecify.annotations.Nullable;
  * response or the exception is delivered later, on the given executor.
  */
 public interface Gateway {
-    Call acquire(Claim claim, Duration patience, Executor on, Callback<Attempt> done);
+    Call acquire(Claim claim, Duration patience, Executor executor, Callback<Attempt> done);
 
-    void renew(List<Grant> grants, Executor on, Callback<Renewal> done);
+    void renew(List<Grant> grants, Executor executor, Callback<Renewal> done);
 
-    void release(Claim claim, Executor on, Callback<Boolean> done);
+    void release(Claim claim, Executor executor, Callback<Boolean> done);
 
     /** Releases {@code claim}, and also acquires {@code next} if the store can do both in one request. */
-    void release(Claim claim, Claim next, Executor on, HandOffCallback done);
+    void release(Claim claim, Claim next, Executor executor, HandOffCallback done);
 
-    void adopt(Grant held, Claim heir, Executor on, Callback<Grant> done);
+    void adopt(Grant held, Claim heir, Executor executor, Callback<Grant> done);
 
-    void detached(Grant grant, Executor on, Callback<Boolean> done);
+    void detached(Grant grant, Executor executor, Callback<Boolean> done);
 
     /** A read that shows whether the store responds. */
-    void ping(String name, Executor on, Callback<Boolean> done);
+    void ping(String name, Executor executor, Callback<Boolean> done);
 
     /** Receives a response or an exception. Both are null only when {@code adopt} finds no live claim. */
     interface Callback<T> {
@@ -72,28 +72,28 @@ public interface Gateway {
         }
 
         @Override
-        public Call acquire(Claim claim, Duration patience, Executor on, Callback<Attempt> done) {
+        public Call acquire(Claim claim, Duration patience, Executor executor, Callback<Attempt> done) {
             Interruptible call = new Interruptible(
                     () -> backend.acquire(claim, patience),
-                    on instanceof Workers.CallerExecutor here && here.isCallingThread(),
+                    executor instanceof Workers.CallerExecutor here && here.isCallingThread(),
                     done);
-            on.execute(call);
+            executor.execute(call);
             return call;
         }
 
         @Override
-        public void renew(List<Grant> grants, Executor on, Callback<Renewal> done) {
-            on.execute(() -> run(() -> backend.renew(grants), done));
+        public void renew(List<Grant> grants, Executor executor, Callback<Renewal> done) {
+            executor.execute(() -> run(() -> backend.renew(grants), done));
         }
 
         @Override
-        public void release(Claim claim, Executor on, Callback<Boolean> done) {
-            on.execute(() -> run(() -> backend.release(claim), done));
+        public void release(Claim claim, Executor executor, Callback<Boolean> done) {
+            executor.execute(() -> run(() -> backend.release(claim), done));
         }
 
         @Override
-        public void release(Claim claim, Claim next, Executor on, HandOffCallback done) {
-            on.execute(() -> {
+        public void release(Claim claim, Claim next, Executor executor, HandOffCallback done) {
+            executor.execute(() -> {
                 AtomicReference<@Nullable Attempt> attempt = new AtomicReference<>();
                 run(
                         () -> backend.release(claim, next, attempt::set),
@@ -102,13 +102,13 @@ public interface Gateway {
         }
 
         @Override
-        public void adopt(Grant held, Claim heir, Executor on, Callback<Grant> done) {
-            on.execute(() -> run(() -> backend.adopt(held, heir).orElse(null), done));
+        public void adopt(Grant held, Claim heir, Executor executor, Callback<Grant> done) {
+            executor.execute(() -> run(() -> backend.adopt(held, heir).orElse(null), done));
         }
 
         @Override
-        public void detached(Grant grant, Executor on, Callback<Boolean> done) {
-            on.execute(() -> run(
+        public void detached(Grant grant, Executor executor, Callback<Boolean> done) {
+            executor.execute(() -> run(
                     () -> {
                         backend.detached(grant);
                         return true;
@@ -117,8 +117,8 @@ public interface Gateway {
         }
 
         @Override
-        public void ping(String name, Executor on, Callback<Boolean> done) {
-            on.execute(() -> run(() -> backend.holder(name).isPresent(), done));
+        public void ping(String name, Executor executor, Callback<Boolean> done) {
+            executor.execute(() -> run(() -> backend.holder(name).isPresent(), done));
         }
 
         private interface BlockingCall<T> {

@@ -59,7 +59,7 @@ final class Hold {
     /**
      * The number of the last waiter that arrived before the claim was sent. Later waiters get no turn of this claim.
      */
-    private final long lastWaiter;
+    private final long lastWaiterNumberAtSend;
 
     private final Caller caller;
     private WeakReference<Lease> handle = new WeakReference<>(null);
@@ -92,8 +92,15 @@ final class Hold {
     private @Nullable CompletableFuture<Void> renewalDone;
 
     /** Creates the first hold of a claim. */
-    Hold(Grant grant, TokenScale tokens, long lastWaiter, long holdAtMost, long now, Caller caller, boolean reported) {
-        this(grant, tokens, 0, now, lastWaiter, holdAtMost, start(grant, holdAtMost, now), now, caller);
+    Hold(
+            Grant grant,
+            TokenScale tokens,
+            long lastWaiterNumberAtSend,
+            long holdAtMost,
+            long now,
+            Caller caller,
+            boolean reported) {
+        this(grant, tokens, 0, now, lastWaiterNumberAtSend, holdAtMost, start(grant, holdAtMost, now), now, caller);
         this.reported = reported;
     }
 
@@ -111,7 +118,7 @@ final class Hold {
             TokenScale tokens,
             int turn,
             long grantedAt,
-            long lastWaiter,
+            long lastWaiterNumberAtSend,
             long holdAtMost,
             long since,
             long now,
@@ -122,7 +129,7 @@ final class Hold {
         this.tokens = tokens;
         this.turn = turn;
         this.grantedAt = grantedAt;
-        this.lastWaiter = lastWaiter;
+        this.lastWaiterNumberAtSend = lastWaiterNumberAtSend;
         this.acquiredAt = now;
         this.caller = caller;
         fixedEnd = now + holdAtMost;
@@ -252,7 +259,7 @@ final class Hold {
     boolean mayServe(long number, LeaseOptions options, long now) {
         return turn + 1 < tokens.turns()
                 && !isNeverRenewed()
-                && number <= lastWaiter
+                && number <= lastWaiterNumberAtSend
                 && options.lease().equals(claim.lease())
                 && !Nanos.reached(now, lastTurn())
                 && !inFlight
@@ -275,7 +282,8 @@ final class Hold {
 
     /** Creates the hold for the claim's next turn. */
     Hold next(LeaseOptions options, Caller caller, long now) {
-        Hold next = new Hold(grant, tokens, turn + 1, grantedAt, lastWaiter, options.holdAtMost(), now, now, caller);
+        Hold next = new Hold(
+                grant, tokens, turn + 1, grantedAt, lastWaiterNumberAtSend, options.holdAtMost(), now, now, caller);
         next.reported = options.reported();
         return next;
     }

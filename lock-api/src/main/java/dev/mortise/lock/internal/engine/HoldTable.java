@@ -161,7 +161,7 @@ final class HoldTable {
         }
     }
 
-    void renew(List<Hold> batch, Executor on) {
+    void renew(List<Hold> batch, Executor executor) {
         assert context.holdsMutex();
         List<Grant> grants = new ArrayList<>(batch.size());
         for (Hold hold : batch) {
@@ -169,7 +169,7 @@ final class HoldTable {
             setAlarm(hold);
             grants.add(hold.grant());
         }
-        context.gateway().renew(List.copyOf(grants), on, (renewal, error) -> renewed(batch, renewal, error));
+        context.gateway().renew(List.copyOf(grants), executor, (renewal, error) -> renewed(batch, renewal, error));
     }
 
     private void renewed(List<Hold> batch, @Nullable Renewal renewal, @Nullable Throwable error) {

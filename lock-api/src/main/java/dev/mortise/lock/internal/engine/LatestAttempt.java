@@ -18,7 +18,7 @@ final class LatestAttempt {
     private final EngineContext context;
     private final String name;
     private final LeaseOptions options;
-    private final Executor on;
+    private final Executor executor;
 
     /** Null before the first attempt. */
     private @Nullable Claim claim;
@@ -29,7 +29,7 @@ final class LatestAttempt {
     private long firstSentAt;
 
     /** Only the waiters up to this number may take a turn of the claim; see {@link Hold#mayServe}. */
-    private long lastWaiter;
+    private long lastWaiterNumberAtSend;
 
     /** False if the claim travels in another request than an acquire: another caller's release, or an adopt. */
     private boolean sendsItself = true;
@@ -37,16 +37,15 @@ final class LatestAttempt {
     private Gateway.@Nullable Call call;
 
     /** Undoes the claim of an abandoned call that does not return. */
-    private Alarms.@Nullable Alarm orphan;
+    private Alarms.@Nullable Alarm undoAlarm;
 
     private Throttle.@Nullable Request admitted;
 
-    /** @param on runs the backend's calls */
-    LatestAttempt(EngineContext context, String name, LeaseOptions options, Executor on) {
+    LatestAttempt(EngineContext context, String name, LeaseOptions options, Executor executor) {
         this.context = context;
         this.name = name;
         this.options = options;
-        this.on = on;
+        this.executor = executor;
     }
 
     long sentAt() {
@@ -64,7 +63,7 @@ final class LatestAttempt {
 
     /** Whether store calls run on the thread that waits for them. */
     boolean runsOnCallingThread() {
-        return on instanceof Workers.CallerExecutor here && here.isCallingThread();
+        return executor instanceof Workers.CallerExecutor here && here.isCallingThread();
     }
 
     /**
@@ -78,7 +77,7 @@ final class LatestAttempt {
     }
 
     /** Creates a claim with a new owner. {@link #send}, {@link #adopt} or another caller's release must carry it. */
-    Claim begin(long lastWaiter, boolean neverRenewed) {
+    Claim begin(long lastWaiterNumberAtSend, boolean neverRenewed) {
         assert context.holdsMutex();
         call = null;
         sendsItself = false;
@@ -92,17 +91,17 @@ final class LatestAttempt {
         }
         Claim next = context.limited(Claim.of(name, owner, options.lease()), options.holdAtMost());
         claim = next;
-        this.lastWaiter = lastWaiter;
+        this.lastWaiterNumberAtSend = lastWaiterNumberAtSend;
         return next;
     }
 
     void send(Claim claim, Duration patience, Gateway.Callback<Attempt> response) {
         sendsItself = true;
-        call = context.gateway().acquire(claim, patience, on, response);
+        call = context.gateway().acquire(claim, patience, executor, response);
     }
 
     void adopt(Grant held, Claim heir, Gateway.Callback<Grant> response) {
-        context.gateway().adopt(held, heir, on, response);
+        context.gateway().adopt(held, heir, executor, response);
     }
 
     void admit(Throttle.Request request) {
@@ -117,7 +116,7 @@ final class LatestAttempt {
     }
 
     void returned() {
-        context.alarms().cancel(orphan);
+        context.alarms().cancel(undoAlarm);
         freeSlot();
     }
 
@@ -148,7 +147,7 @@ final class LatestAttempt {
             return false;
         }
         interrupt();
-        orphan = context.alarms().at(context.now() + context.callTimeout(), () -> {
+        undoAlarm = context.alarms().at(context.now() + context.callTimeout(), () -> {
             undos.releaseUnconfirmed(sent);
             freeSlot();
         });
@@ -168,7 +167,7 @@ final class LatestAttempt {
         return new Hold(
                 grant,
                 context.tokens(),
-                isFor(grant.claim()) ? lastWaiter : 0,
+                isFor(grant.claim()) ? lastWaiterNumberAtSend : 0,
                 options.holdAtMost(),
                 now,
                 caller,

@@ -29,9 +29,9 @@ final class LossSignal {
         return Optional.ofNullable(loss);
     }
 
-    void subscribe(Object handle, Consumer<? super Loss> callback, Executor on) {
+    void subscribe(Object handle, Consumer<? super Loss> callback, Executor executor) {
         if (loss != null) {
-            deliver(callback, loss, on);
+            deliver(callback, loss, executor);
         } else {
             callbacks.add(callback);
             retained = handle;
@@ -57,13 +57,13 @@ final class LossSignal {
     }
 
     /** Records the loss, and notifies each subscriber in a task of its own. */
-    void fire(Loss loss, Executor on) {
+    void fire(Loss loss, Executor executor) {
         this.loss = loss;
         CompletableFuture<Loss> waiting = future;
         if (waiting != null) {
-            deliver(waiting::complete, loss, on);
+            deliver(waiting::complete, loss, executor);
         }
-        callbacks.forEach(callback -> deliver(callback, loss, on));
+        callbacks.forEach(callback -> deliver(callback, loss, executor));
         dropSubscribers();
     }
 
@@ -78,7 +78,7 @@ final class LossSignal {
         retained = null;
     }
 
-    private void deliver(Consumer<? super Loss> callback, Loss loss, Executor on) {
+    private void deliver(Consumer<? super Loss> callback, Loss loss, Executor executor) {
         CompletableFuture<Void> task = CompletableFuture.runAsync(
                 () -> {
                     try {
@@ -90,7 +90,7 @@ final class LossSignal {
                                 e);
                     }
                 },
-                on);
+                executor);
         delivered = CompletableFuture.allOf(delivered, task);
     }
 }

@@ -88,7 +88,7 @@ final class Outages {
         long now = context.now();
         return (waiter.isUnlimited() && outage != null)
                 ? now - Nanos.later(outage.since(), waiter.start()) >= context.outageLimit()
-                : waiter.isOver(now);
+                : waiter.hasRunOutAt(now);
     }
 
     /** Reads the holder from the store. Concurrent checks share one request. */

@@ -87,7 +87,7 @@ final class Verdicts {
         waiter.awaitHead();
         waiter.setAlarm(waiter.end() + context.callTimeout(), () -> {
             Waiter head = heads.apply(waiter.name());
-            reportHeldIf(head != null && head.mayWaitInStore(context.now()), waiter);
+            reportHeldIf(head != null && head.hasTimelyRequestInFlight(context.now()), waiter);
         });
     }
 
@@ -107,7 +107,7 @@ final class Verdicts {
      */
     @Nullable
     Throwable failureDespiteRefusal(Waiter waiter) {
-        boolean canRunOut = waiter.isQueued() && !waiter.isUnlimited();
+        boolean canRunOut = waiter.hasPatience() && !waiter.isUnlimited();
         return canRunOut && undos.mayBlock(waiter.name()) ? outages.lastFailure(waiter.name()) : null;
     }
 
@@ -120,9 +120,9 @@ final class Verdicts {
     }
 
     /** A grant or a refusal is evidence for all waiters up to this number. */
-    void holderSeen(String name, long lastWaiter) {
+    void holderSeen(String name, long lastWaiterNumber) {
         if (heads.apply(name) != null) {
-            doubts.holderSeen(name, lastWaiter);
+            doubts.holderSeen(name, lastWaiterNumber);
         }
         doubts.settle(name).forEach(this::reportHeld);
     }

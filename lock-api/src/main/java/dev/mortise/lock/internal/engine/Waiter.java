@@ -36,7 +36,7 @@ final class Waiter {
     private final EngineContext context;
     private final String name;
     private final LeaseOptions options;
-    private final boolean isQueued;
+    private final boolean hasPatience;
     private final long start;
     private final long end;
     private final boolean isAsync;
@@ -65,18 +65,18 @@ final class Waiter {
             EngineContext context,
             String name,
             LeaseOptions options,
-            boolean isQueued,
+            boolean hasPatience,
             long patience,
-            Executor on,
+            Executor executor,
             boolean isAsync) {
         this.context = context;
         this.name = name;
         this.options = options;
-        this.isQueued = isQueued;
+        this.hasPatience = hasPatience;
         this.start = context.now();
         this.end = start + patience;
         this.isAsync = isAsync;
-        attempt = new LatestAttempt(context, name, options, on);
+        attempt = new LatestAttempt(context, name, options, executor);
         backoff = new RefusalBackoff(context.callTimeout(), context::jitter);
     }
 
@@ -84,8 +84,8 @@ final class Waiter {
         return name;
     }
 
-    boolean isQueued() {
-        return isQueued;
+    boolean hasPatience() {
+        return hasPatience;
     }
 
     boolean isAsync() {
@@ -137,21 +137,23 @@ final class Waiter {
     }
 
     Duration left(long now) {
-        return isQueued && !isOver(now) ? Duration.ofNanos(end - now) : Duration.ZERO;
+        return hasPatience && !hasRunOutAt(now) ? Duration.ofNanos(end - now) : Duration.ZERO;
     }
 
-    boolean isOver(long now) {
-        return Nanos.reached(now, end);
+    boolean hasRunOutAt(long time) {
+        return Nanos.reached(time, end);
     }
 
     /** Whether a request was sent within the patience, and is not overdue. Its refusal takes time to arrive. */
-    boolean mayWaitInStore(long now) {
-        return state == State.CALLING && !isOver(attempt.sentAt()) && !isOver(now - context.callTimeout() / 4);
+    boolean hasTimelyRequestInFlight(long now) {
+        return state == State.CALLING
+                && !hasRunOutAt(attempt.sentAt())
+                && !hasRunOutAt(now - context.callTimeout() / 4);
     }
 
     /** Whether the request has outlasted the call timeout, as only a wait for a holder may. */
     boolean waitsForHolder(long now) {
-        return mayWaitInStore(now) && now - attempt.sentAt() > context.callTimeout();
+        return hasTimelyRequestInFlight(now) && now - attempt.sentAt() > context.callTimeout();
     }
 
     /** Whether the patience has ended in the queue, and only the head's result is still missing. */
@@ -227,11 +229,11 @@ final class Waiter {
     }
 
     /** See {@link LatestAttempt#begin}. */
-    Claim beginAttempt(long lastWaiter, boolean neverRenewed) {
+    Claim beginAttempt(long lastWaiterNumber, boolean neverRenewed) {
         assert context.holdsMutex();
         cancelAlarm();
         state = State.CALLING;
-        return attempt.begin(lastWaiter, neverRenewed);
+        return attempt.begin(lastWaiterNumber, neverRenewed);
     }
 
     void interruptCall() {
