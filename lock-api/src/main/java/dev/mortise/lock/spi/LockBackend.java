@@ -213,8 +213,8 @@ public interface LockBackend extends AutoCloseable {
 
     /**
      * As {@link #release(Claim)}, but may also acquire {@code next} without patience, if the store can do both in one
-     * request. {@code next} is the claim of another waiter in this client, for the same name, so the hand-off takes one
-     * round trip. If other clients are waiting, release without acquiring, or they would starve.
+     * request. {@code next} is the claim of another waiter in this client, for the same name, so passing the lock to it
+     * takes one round trip. If other clients are waiting, release without acquiring, or they would starve.
      *
      * <p>Give the result of the acquire to {@code passed} at most once, on the calling thread, before this method
      * returns or throws. If {@code passed} is not called, {@code next} must not be in the store or in flight. The

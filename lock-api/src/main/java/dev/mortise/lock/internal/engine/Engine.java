@@ -188,12 +188,12 @@ public final class Engine {
                     context.gateway()
                             .release(hold.claim(), executor, (live, error) -> released(hold, live, error, done));
                 } else {
-                    Claim claim = waiters.beginHandOff(next);
+                    Claim claim = waiters.beginCarriedAttempt(next);
                     context.gateway().release(hold.claim(), claim, executor, (live, attempt, error) -> {
                         context.lock();
                         try {
                             released(hold, live, error, done);
-                            waiters.onHandOff(next, claim, attempt, error);
+                            waiters.onCarriedAttempt(next, claim, attempt, error);
                         } finally {
                             context.unlock();
                         }

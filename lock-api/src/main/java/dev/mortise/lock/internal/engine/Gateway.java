@@ -25,7 +25,7 @@ public interface Gateway {
     void release(Claim claim, Executor executor, Callback<Boolean> done);
 
     /** Releases {@code claim}, and also acquires {@code next} if the store can do both in one request. */
-    void release(Claim claim, Claim next, Executor executor, HandOffCallback done);
+    void release(Claim claim, Claim next, Executor executor, ReleaseAndAcquireCallback done);
 
     void adopt(Grant held, Claim heir, Executor executor, Callback<Grant> done);
 
@@ -43,7 +43,7 @@ public interface Gateway {
      * Receives the result of a combined release and acquire. The attempt is null if none was made or its outcome is
      * unknown.
      */
-    interface HandOffCallback {
+    interface ReleaseAndAcquireCallback {
         void accept(@Nullable Boolean live, @Nullable Attempt attempt, @Nullable Throwable error);
     }
 
@@ -92,7 +92,7 @@ public interface Gateway {
         }
 
         @Override
-        public void release(Claim claim, Claim next, Executor executor, HandOffCallback done) {
+        public void release(Claim claim, Claim next, Executor executor, ReleaseAndAcquireCallback done) {
             executor.execute(() -> {
                 AtomicReference<@Nullable Attempt> attempt = new AtomicReference<>();
                 run(

@@ -37,7 +37,7 @@ final class Hold {
      * On a fair store without turns, a local waiter joins the store's queue this many nanoseconds after the grant.
      * Until then, the holder's release may acquire for the waiter in the same request.
      */
-    static final long HAND_OFF_WITHIN_NANOS = 10_000_000;
+    static final long CARRIED_ATTEMPT_WITHIN_NANOS = 10_000_000;
 
     /** The most by which a limited hold ends early to save a renewal. */
     private static final long LATENCY_NANOS = 250_000_000;
@@ -277,7 +277,7 @@ final class Hold {
     long joinQueueAt(long number, LeaseOptions options, long now) {
         return mayServe(number, options, now)
                 ? lastTurn()
-                : tokens.turns() == 1 ? grantedAt + HAND_OFF_WITHIN_NANOS : now;
+                : tokens.turns() == 1 ? grantedAt + CARRIED_ATTEMPT_WITHIN_NANOS : now;
     }
 
     /** Creates the hold for the claim's next turn. */

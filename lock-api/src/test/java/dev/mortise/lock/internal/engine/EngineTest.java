@@ -662,9 +662,9 @@ class EngineTest {
 
     // Release combined with the next waiter's acquire
 
-    /** If the store supports it, a release also acquires for the next waiter, so the hand-off takes one call. */
+    /** If the store supports it, a release also acquires for the next waiter, so passing the lock takes one call. */
     @Test
-    void handOffInOneCall() {
+    void theLockPassesInOneCall() {
         Lease held = acquire(a);
         CompletableFuture<Optional<Lease>> first = a.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
         CompletableFuture<Optional<Lease>> second = a.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
@@ -692,7 +692,7 @@ class EngineTest {
 
     /** If the store cannot combine the two, the next waiter sends its own acquire. */
     @Test
-    void handOffInTwoCalls() {
+    void theLockPassesInTwoCalls() {
         Lease held = acquire(b);
         CompletableFuture<Optional<Lease>> next = b.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
         advance(10);
@@ -707,7 +707,7 @@ class EngineTest {
 
     /** Whatever fault hits the combined call, a waiter gets the lock, and no other claim stays in the store. */
     @Test
-    void handOffUnderEachFault() {
+    void aCarriedAttemptUnderEachFault() {
         for (Fate fate : Fate.values()) {
             VirtualTime time = new VirtualTime();
             InMemoryBackend backend = new InMemoryBackend(time);
@@ -740,7 +740,7 @@ class EngineTest {
 
     /** If the waiter cancels while the combined call is in flight, its grant is released. */
     @Test
-    void handOffToACancelledWaiter() {
+    void aCarriedAttemptOfACancelledWaiter() {
         Lease held = acquire(a);
         CompletableFuture<Optional<Lease>> gone = a.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
         CompletableFuture<Optional<Lease>> next = a.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
@@ -758,7 +758,7 @@ class EngineTest {
 
     /** If the combined call finds another holder, the waiter keeps waiting. */
     @Test
-    void handOffFindsAnotherHolder() {
+    void aCarriedAttemptFindsAnotherHolder() {
         Lease held = acquire(a);
         CompletableFuture<Optional<Lease>> next = a.engine.acquireAsync("n", OPTIONS, Nanos.FOREVER);
         advance(10);

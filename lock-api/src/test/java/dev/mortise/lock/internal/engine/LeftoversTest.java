@@ -90,7 +90,8 @@ class LeftoversTest {
     }
 
     /** Returns a waiter whose attempt was part of a release with this fate. */
-    private CompletableFuture<Optional<Lease>> handOff(Fate fate, Duration patience) throws InterruptedException {
+    private CompletableFuture<Optional<Lease>> carriedAttempt(Fate fate, Duration patience)
+            throws InterruptedException {
         Lease first = hold();
         CompletableFuture<Optional<Lease>> next = acquire(patience);
         client.fates.add(fate);
@@ -100,8 +101,8 @@ class LeftoversTest {
 
     @ParameterizedTest
     @EnumSource(names = {"REPLY_LOST", "BUG"})
-    void aLostHandOffDoesNotBlockItsWaiter(Fate fate) throws Exception {
-        CompletableFuture<Optional<Lease>> next = handOff(fate, LEASE);
+    void aLostCarriedAttemptDoesNotBlockItsWaiter(Fate fate) throws Exception {
+        CompletableFuture<Optional<Lease>> next = carriedAttempt(fate, LEASE);
         world.advance(SOON);
         assertThat(next).isCompletedWithValueMatching(Optional::isPresent);
         next.join().orElseThrow().close();
@@ -110,8 +111,8 @@ class LeftoversTest {
 
     @ParameterizedTest
     @EnumSource(names = {"REPLY_LOST", "REQUEST_LATE"})
-    void aLostHandOffThatOutlastsItsWaiterIsReleased(Fate fate) throws Exception {
-        CompletableFuture<?> next = handOff(fate, ofMillis(100));
+    void aLostCarriedAttemptThatOutlastsItsWaiterIsReleased(Fate fate) throws Exception {
+        CompletableFuture<?> next = carriedAttempt(fate, ofMillis(100));
         assertFreeSoon();
         assertThat(next).isDone();
     }

@@ -7,7 +7,7 @@ import java.util.concurrent.Executor;
 /** A store whose responses a test controls. It has no reads, and keeps nothing per claim in the client. */
 interface ScriptedGateway extends Gateway {
     @Override
-    default void release(Claim claim, Claim next, Executor on, HandOffCallback done) {
+    default void release(Claim claim, Claim next, Executor on, ReleaseAndAcquireCallback done) {
         release(claim, on, (live, error) -> done.accept(live, null, error));
     }
 

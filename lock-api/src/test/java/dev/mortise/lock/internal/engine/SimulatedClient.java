@@ -351,7 +351,7 @@ final class SimulatedClient {
 
         /** Even-numbered clients combine the release and the acquire in one message; the others only release. */
         @Override
-        public void release(Claim claim, Claim next, Executor on, HandOffCallback done) {
+        public void release(Claim claim, Claim next, Executor on, ReleaseAndAcquireCallback done) {
             if (number % 2 == 1) {
                 ScriptedGateway.super.release(claim, next, on, done);
                 return;

@@ -312,7 +312,7 @@ class ThrottleTest {
     }
 
     @Test
-    void handOffTakesAtMostAnEighthOfTheWait() {
+    void noticingAReleaseTakesAtMostAnEighthOfTheWait() {
         for (int millis = 1_600; millis < 8_000; millis += 400) {
             CompletableFuture<Optional<Lease>> wait = waitForHeld("n" + millis, UNLIMITED);
             time.advance(ofMillis(millis));
