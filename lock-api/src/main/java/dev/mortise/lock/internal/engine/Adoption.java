@@ -83,7 +83,10 @@ final class Adoption {
         return done;
     }
 
-    /** A hold with a deadline keeps the length of its lease, so that its next ticket is valid for as long. */
+    /**
+     * If the ticket has a deadline, the adopter's lease is at least as long as the ticket's, up to that deadline. With
+     * this client's shorter lease, the next ticket of the same hold would expire sooner than the user asked for.
+     */
     private Duration heirLease(Ticket ticket, LeaseOptions options, long rest) {
         if (rest == Nanos.FOREVER) {
             return options.lease();

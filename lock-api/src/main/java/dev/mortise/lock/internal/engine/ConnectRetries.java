@@ -9,7 +9,10 @@ import java.util.function.Supplier;
 
 /** Retries a connect that timed out, because a JVM that still loads the driver can miss the call timeout. */
 public final class ConnectRetries {
-    /** Counts from the first failure, because loading can take longer. It allows one retry at the default timeout. */
+    /**
+     * How long retries may start. It counts from the first failure, because loading a driver can make the first attempt
+     * take longer than this. At the default call timeout, it allows one retry.
+     */
     private static final Duration WINDOW = Duration.ofSeconds(2);
 
     private final LongSupplier ticker;

@@ -24,7 +24,10 @@ public final class DerivedLease implements LeaseControl {
     private final BooleanSupplier release;
     private final AtomicBoolean released = new AtomicBoolean();
 
-    /** A part can outlive this lease, and must then forget them. */
+    /**
+     * This lease's callbacks on its parts. A part can outlive this lease, as the readers' shared permit does, so the
+     * release removes them there.
+     */
     @GuardedBy("this")
     private final List<Consumer<Loss>> subscribers = new ArrayList<>();
 

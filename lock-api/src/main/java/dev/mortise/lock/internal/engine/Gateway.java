@@ -187,7 +187,11 @@ public interface Gateway {
                 started = true;
             }
 
-            /** Keeps a user's interrupt as the flag, because a wait that has already ended drops the exception. */
+            /**
+             * Ends the time in which this class may interrupt the thread, and clears its own interrupt. If the backend
+             * threw because the user interrupted the user's own thread, the flag is set again: a wait that has already
+             * ended drops the exception, and the interrupt would be lost.
+             */
             private synchronized void leave(boolean consumedInterrupt) {
                 thread = null;
                 // If this class's signal is still set, the backend has consumed another interrupt.

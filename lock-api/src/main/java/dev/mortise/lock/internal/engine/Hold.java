@@ -34,8 +34,9 @@ final class Hold {
     static final long TURNS_WITHIN_NANOS = 100_000_000;
 
     /**
-     * On a fair store without turns, a local waiter joins the store's queue this many nanoseconds after the grant.
-     * Until then, the holder's release may acquire for the waiter in the same request.
+     * On a fair store without turns, a local waiter stays out of the store's queue for this long after the grant, so
+     * that the holder's release can acquire for it in the same request. Behind a longer hold it joins that queue, or
+     * waiters of other clients that came later would overtake it.
      */
     static final long CARRIED_ATTEMPT_WITHIN_NANOS = 10_000_000;
 
@@ -105,9 +106,12 @@ final class Hold {
     }
 
     /**
-     * Returns the time from which a limited hold's length is counted when deciding whether to renew. A renewal would
-     * make a dead holder's claim outlast the limit, so none is sent only to make up for the latency of the acquire. A
-     * shared lease or a session can be much older than that latency, and is renewed.
+     * Returns the time from which a limited hold's length is counted when deciding whether to renew.
+     *
+     * <p>A lease starts when its request is sent, but the hold when the grant arrives. A lease as long as the limit
+     * thus ends a little before it. Renewing for that gap would keep a crashed holder's lock far beyond its limit, so
+     * the hold ends slightly early instead. A shared lease or a session can be much older than the request, and that
+     * larger gap is renewed.
      */
     private static long start(Grant grant, long holdAtMost, long now) {
         return Nanos.later(grant.since(), now - Math.min(holdAtMost / 10, LATENCY_NANOS));
@@ -250,11 +254,12 @@ final class Hold {
     }
 
     /**
-     * Whether this waiter may take the claim's next turn.
+     * Whether this waiter may take the claim's next turn, and so get the lock without a request.
      *
-     * <p>The waiter must have arrived before the claim was sent. Every lease that was acquired before its call then
-     * precedes the claim and has a smaller token, whatever has happened to the claim since. No renewal may be due or in
-     * flight, so that the waiter gets as much of the lease as any holder can expect.
+     * <p>The waiter must have arrived before the claim was sent. Otherwise the claim could have been revoked and the
+     * lock granted to another client before the waiter's call began, and the turn's token would be smaller than that
+     * earlier one. No renewal may be due or in flight, so that the waiter gets as much of the lease as any holder can
+     * expect.
      */
     boolean mayServe(long number, LeaseOptions options, long now) {
         return turn + 1 < tokens.turns()

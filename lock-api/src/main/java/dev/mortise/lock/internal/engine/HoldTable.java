@@ -26,12 +26,15 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The leases that this client holds: their deadlines, renewal and loss. Callers hold the engine's mutex, except for
- * the methods behind {@link Lease}, which take it when they need it.
+ * The leases that this client holds: their deadlines, renewal and loss. Callers hold the engine's mutex, except for the
+ * methods behind {@link Lease}, which take it when they need it.
  *
- * <p>Tokens order late responses. A grant with a smaller token than a current hold has ended, and is released. A grant
- * with a larger token proves that the current hold was revoked. Every lost lease is released, even a revoked one,
- * because one idempotent call makes certain that nothing of its owner remains.
+ * <p>Responses can arrive out of order, so a grant can arrive while this client already holds the name. The tokens then
+ * decide. A grant with the smaller token has ended, and is released. A grant with the larger token proves that the
+ * current hold was revoked.
+ *
+ * <p>Every lost lease is released, even a revoked one, because one idempotent call makes certain that nothing of its
+ * owner remains.
  */
 final class HoldTable {
     private static final Logger LOG = System.getLogger("dev.mortise.lock");

@@ -34,7 +34,9 @@ public record LeaseOptions(Duration lease, long holdAtMost, boolean reported, Op
         return new LeaseOptions(lease, Nanos.of(most), reported, flag);
     }
 
-    /** The hold has no limit, because a limit may need a flag of its own. */
+    /**
+     * Also removes the limit. A claim has only one flag, and a limited hold may be flagged as never renewed instead.
+     */
     public LeaseOptions flagged(Owners.Flag other) {
         return new LeaseOptions(lease, Nanos.FOREVER, reported, Optional.of(other));
     }

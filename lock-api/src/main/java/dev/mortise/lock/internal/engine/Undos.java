@@ -154,7 +154,11 @@ final class Undos {
         }
     }
 
-    /** Behind a backlog, the repeats that are due meanwhile become one. The last repeat is not postponed. */
+    /**
+     * Repeats an acknowledged release, in case its acquire has reached the store since. While other releases wait for a
+     * thread, the repeat is postponed, so that it adds nothing to the backlog. The last repeat, one lease after the
+     * first release, is sent in any case.
+     */
     private void repeat(Undo undo) {
         long rest = Nanos.of(undo.claim.lease()) - undo.waited;
         if (backlog.isEmpty() || rest <= 0) {
@@ -203,7 +207,11 @@ final class Undos {
         });
     }
 
-    /** A closing client retries nothing, so its releases may queue for as long as the store acknowledges others. */
+    /**
+     * Fails the call after two call timeouts. A closing client does not retry, so a release that timed out in a long
+     * queue would leave its lock to expire. There the time is extended for as long as the store acknowledges other
+     * releases.
+     */
     private void setTimeout(Undo undo, int call) {
         long start = context.now();
         undo.timeout = context.alarms().at(start + 2 * context.callTimeout(), () -> {
@@ -229,7 +237,8 @@ final class Undos {
         try {
             boolean wanted = undo.calling == call && undos.contains(undo);
             if (wanted) {
-                // A call that has waited long would otherwise time out in flight, and be sent again.
+                // The timeout starts again. A call that has waited long for its thread would otherwise time out in
+                // flight, and be sent again.
                 context.alarms().cancel(undo.timeout);
                 setTimeout(undo, call);
                 leaveBacklog(undo);

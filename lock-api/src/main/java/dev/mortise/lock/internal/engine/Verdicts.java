@@ -55,7 +55,8 @@ final class Verdicts {
         } else if (failure != null) {
             report.end(waiter, failure);
         } else if (throttle.hasBacklog() && isKnownHeld(head)) {
-            // A check for each of thousands of waits would bypass the throttle.
+            // The head was refused, and the store still responds, so that refusal is evidence enough. A read for each
+            // of thousands of waits would bypass the full throttle, and add to the overload.
             reportHeld(waiter);
         } else if (context.outageLimit() > 0) {
             checkStore(waiter, sawHolder);
@@ -66,7 +67,11 @@ final class Verdicts {
         }
     }
 
-    /** The head may be blocked in a call, or pausing after an old response. */
+    /**
+     * Asks the store for the holder, because the head cannot show that the store still responds: it may be blocked in a
+     * call, or pausing after an old response. If neither this read nor an earlier response shows a holder, the waiter
+     * awaits the head's result.
+     */
     private void checkStore(Waiter waiter, boolean sawHolder) {
         if (!sawHolder) {
             doubts.add(waiter);
@@ -75,7 +80,8 @@ final class Verdicts {
             if (sawHolder || held || failure != null) {
                 report.end(waiter, failure);
             } else if (waiter.state() != Waiter.State.DONE) {
-                // Only this response shows that a blocked head waits for the lock, and not for a silent store.
+                // The store responds, but shows no holder, so the head's result decides. Before this response, a
+                // blocked head could just as well have been waiting for a silent store.
                 awaitHead(waiter);
             }
         });
@@ -102,8 +108,9 @@ final class Verdicts {
     }
 
     /**
-     * Returns the failure that still stands if the request now sent is refused, or null if that refusal means "held". A
-     * failed attempt that is not undone yet may itself be the holder.
+     * Returns the failure to report if the request now sent is refused, or null if that refusal means "held". An
+     * earlier attempt that failed may have taken the lock. Until it is undone, a refusal may come from that claim, and
+     * not from a real holder.
      */
     @Nullable
     Throwable failureDespiteRefusal(Waiter waiter) {
@@ -132,8 +139,9 @@ final class Verdicts {
     }
 
     /**
-     * Ends the waits in doubt, because no request is left whose result they could share. A cancelled head says nothing about
-     * the store, so a check in progress decides whether that is silent.
+     * Ends the waits that still hope to share the head's result, because the queue is now empty and no result will
+     * come. They report "held" only if the head had sent its request and did not fail. A cancelled head says nothing
+     * about the store, so a waiter whose read of the holder is still in flight first waits for that read.
      */
     void lastHeadLeft(String name, boolean wasSent, @Nullable Throwable failure) {
         doubts.forget(name);

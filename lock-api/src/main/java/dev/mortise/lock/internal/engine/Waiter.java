@@ -15,7 +15,10 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/** One call of acquire. Guarded by the engine's mutex. */
+/**
+ * One caller's wait for a lock: its patience, its state and its result. {@link Waiters} moves it from state to state,
+ * as {@code docs/internals/waiting.md} shows. Guarded by the engine's mutex.
+ */
 final class Waiter {
     enum State {
         /** The waiter is behind others in the queue of its name. */
@@ -50,10 +53,12 @@ final class Waiter {
     /** The order of arrival within this client. */
     private long number;
 
+    /** The wait's next step: a retry, the end of its patience, or the check for a hung call. */
     private Alarms.@Nullable Alarm alarm;
+
     private Alarms.@Nullable Alarm warning;
 
-    /** The request that waits in the throttle. It ends with {@link #alarm}. */
+    /** The request that waits in the throttle. Cancelling or replacing {@link #alarm} also takes it out of there. */
     private Throttle.@Nullable Request deferred;
 
     private boolean isRetrying;
@@ -101,7 +106,10 @@ final class Waiter {
         isRetrying = true;
     }
 
-    /** The first request's rank in the throttle. A call with little patience overtakes a burst of long waits. */
+    /**
+     * The first request's rank in the throttle, which sends the earliest rank first. A call whose patience ends soon
+     * thus overtakes a burst of long waits, which could otherwise use up all of its time.
+     */
     long firstRank(long now) {
         return Nanos.earlier(now + LONGEST_YIELD_NANOS, end);
     }
@@ -144,14 +152,21 @@ final class Waiter {
         return Nanos.reached(time, end);
     }
 
-    /** Whether a request was sent within the patience, and is not overdue. Its refusal takes time to arrive. */
+    /**
+     * Whether this waiter's request may be waiting in the store for the lock, and is not simply hung. It must have been
+     * sent before the patience ended. A store that waited for the whole patience needs time to send its refusal, so the
+     * request counts until a quarter of a call timeout after that end.
+     */
     boolean hasTimelyRequestInFlight(long now) {
         return state == State.CALLING
                 && !hasRunOutAt(attempt.sentAt())
                 && !hasRunOutAt(now - context.callTimeout() / 4);
     }
 
-    /** Whether the request has outlasted the call timeout, as only a wait for a holder may. */
+    /**
+     * Whether the request in flight is evidence of a holder. A backend answers within one call timeout unless it waits
+     * for a held lock, so a timely request that has taken longer must be waiting for one.
+     */
     boolean waitsForHolder(long now) {
         return hasTimelyRequestInFlight(now) && now - attempt.sentAt() > context.callTimeout();
     }

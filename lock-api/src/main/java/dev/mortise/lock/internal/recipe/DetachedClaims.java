@@ -36,7 +36,10 @@ public final class DetachedClaims {
         return time;
     }
 
-    /** Reads back this client's first lease. If the store does not show it, releases the lease and throws. */
+    /**
+     * Checks, once for each client, that the backend implements {@code holder}, by reading back a lease that is held.
+     * If the store does not show it, releases the lease and throws.
+     */
     public void requireHolders(Lease lease, String alternative) {
         if (readsHolders) {
             return;

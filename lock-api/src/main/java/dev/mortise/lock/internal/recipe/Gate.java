@@ -14,12 +14,18 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Serves the callers of permits or of a shared lock that must wait, one at a time, so that none starves.
+ * Serves the callers of permits or of a shared lock that must wait, one at a time, so that none starves. It uses three
+ * ordinary locks.
  *
- * <p>The gate is an ordinary lock. On a store whose waiters poll, the client that has just released it would always get
- * it back. So only the head of a client's queue competes: it takes the lock {@code #next}, then the gate, and then
- * releases {@code #next}. A caller that stays in the gate, to wait or to write, also holds {@code #wait}. That tells the
- * other callers to leave room for it, and that they are not merely behind one that passes.
+ * <p><b>The gate</b> is held by the caller that is being served.
+ *
+ * <p><b>{@code #next}</b> is held by the caller that gets the gate next. The head of a client's queue takes it, then
+ * takes the gate, and then releases it. Without it, on a store whose waiters poll, the client that has just released
+ * the gate would always get it back.
+ *
+ * <p><b>{@code #wait}</b> is held by a caller that stays in the gate, to wait for permits or to write. Other callers
+ * then leave room for it. They also know that the gate will not be free in a moment, as it is behind a caller that only
+ * passes through.
  */
 public final class Gate {
     private static final long FIRST_SLICE_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
@@ -32,7 +38,10 @@ public final class Gate {
         READER,
         WRITER;
 
-        /** Whether its bypass can succeed later, while the gate stays held. */
+        /**
+         * Whether the caller keeps trying its bypass while it waits: a permit can become free although the gate stays
+         * held.
+         */
         private boolean polls() {
             return this == ONE_PERMIT || this == SEVERAL_PERMITS;
         }
@@ -90,7 +99,10 @@ public final class Gate {
         }
     }
 
-    /** A wait for the gate. Between its slices it keeps {@code #next}, or its place in that lock's queue. */
+    /**
+     * One caller's wait for the gate. The wait may be cut into short slices, between which the caller tries its bypass.
+     * It keeps {@code #next} meanwhile, or its place in that lock's queue, so that others do not overtake it.
+     */
     private final class Approach implements AutoCloseable {
         private Optional<Lease> next = Optional.empty();
         private @Nullable CompletableFuture<Optional<Lease>> waiting;
@@ -101,7 +113,8 @@ public final class Gate {
         Optional<Lease> enter(long nanos, boolean sliced) throws InterruptedException {
             Patience slice = new Patience(context, nanos);
             if (next.filter(Lease::isHeld).isEmpty()) {
-                // Cancelling a wait can cost a connection, so the first, short slices end by themselves.
+                // Keeping the place needs an unlimited wait, which must be cancelled if the bypass succeeds. That can
+                // cost a connection, so the first, short slices use waits that end by themselves.
                 boolean keepsPlace = sliced && (waiting != null || nanos >= LONGEST_SLICE_NANOS / 2);
                 next = keepsPlace ? awaitNext(nanos) : engine.acquire(prefix + "#next", options, nanos);
             }
@@ -164,8 +177,11 @@ public final class Gate {
     }
 
     /**
-     * Returns the result of the bypass or, if that is empty, of the action in the gate. When the patience has ended, the
-     * caller waits up to one more call timeout for those that only pass, unless its bypass has seen all that matters.
+     * Returns the result of the bypass or, if that is empty, of the action in the gate.
+     *
+     * <p>When the patience has ended, the gate may be held by callers that only pass through, although the lock that
+     * the user wants is free. So the caller waits for up to one more call timeout, or until somebody stays in the gate.
+     * A caller of a single permit does not, because its bypass has already tried the permits.
      */
     public <T> Optional<T> pass(Kind kind, Patience patience, Bypass<T> bypass, Action<T> action)
             throws InterruptedException {
@@ -194,7 +210,8 @@ public final class Gate {
                     return result;
                 }
                 if (!behind) {
-                    // An unsliced wait retries by itself.
+                    // The engine retries transient failures only within a wait's own time, so a short slice needs the
+                    // retries of the whole patience.
                     Optional<Lease> gate = kind.polls()
                             ? patience.retrying(() -> approach.enter(
                                     nextWait(patience, limit, /* sliced= */ true, slices), /* sliced= */ true))

@@ -52,7 +52,10 @@ public final class GateQueues {
         }
     }
 
-    /** Ends the unlimited waits that began by {@code outageStart}, so that each does not sit out an outage limit. */
+    /**
+     * Fails the unlimited waits that began by {@code outageStart}, when the head has given up on an outage. Otherwise
+     * each would become the head in turn, and wait for a whole outage limit of its own.
+     */
     synchronized void giveUp(String gate, long outageStart, LockStoreException failure) {
         for (Place place : queues.getOrDefault(gate, Set.of())) {
             if (place.unlimited && Nanos.reached(outageStart, place.since)) {

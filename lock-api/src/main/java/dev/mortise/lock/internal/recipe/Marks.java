@@ -65,7 +65,10 @@ public final class Marks {
         }
     }
 
-    /** The second mark that tells a long, deliberate pause from a wrong clock. */
+    /**
+     * The name of a second mark, which a long {@link #skipFor} sets. Without it, such a pause would look like a wrong
+     * clock.
+     */
     private static String pauseOf(String name) {
         return "#pause/" + Owners.digest(name);
     }

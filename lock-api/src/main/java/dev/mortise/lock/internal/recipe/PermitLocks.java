@@ -110,8 +110,9 @@ public record PermitLocks(Engine engine, Inspection inspection, String name, int
     }
 
     /**
-     * Acquires and releases every permit, and returns false if one stayed held. Reading their holders would miss a claim
-     * in quarantine. It tries all at once, and then waits for each that it did not get.
+     * For a writer: acquires and releases every permit, and returns false if one stayed held. It tries all at once, and
+     * then waits for each that it did not get. Reading the holders would be cheaper, but would miss a reader whose
+     * claim is in quarantine and who may still work.
      *
      * @param bursts limits the client's callers that try all at once, which takes a thread for each permit. The others
      *     try them in turn

@@ -22,7 +22,10 @@ public final class ReadPermits {
     /** How often the readers of an open permit check for a writer that could not announce itself. */
     private static final long CHECK_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(1);
 
-    /** Only its callers and readers refer to a room strongly, so that leaked readers leave nothing here. */
+    /**
+     * Weak, so that a room whose readers were dropped without a release can be collected. Only its callers and readers
+     * keep it.
+     */
     private final Map<String, WeakReference<Room>> rooms = new HashMap<>();
 
     private final Engine engine;
@@ -103,7 +106,10 @@ public final class ReadPermits {
             return Optional.empty();
         }
 
-        /** A store that does not show this client's own permit would not show a writer either. */
+        /**
+         * Whether a writer may be waiting although it has not announced itself. That is so if somebody holds the gate,
+         * or if the store does not show even this client's own permit, and so would not show a writer either.
+         */
         private boolean mayHideWriter(Shared shared) {
             return inspection.hint(name).isPresent()
                     || inspection.hint(shared.permit.name()).isEmpty();

@@ -26,9 +26,12 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The protocol of reservations. Each name has a detached claim whose owner id carries the reservation's digest and
- * deadline. A call that changes them first takes the reservation's <em>guard</em>, an ordinary lock, because an adopt
- * also takes a claim that another call relies on. Only a call that ends the reservation releases a claim.
+ * The protocol of reservations, whose steps are in {@code docs/internals/recipes.md}. Each reserved name has a detached
+ * claim, whose owner id carries the reservation's digest and deadline.
+ *
+ * <p>A call changes those claims by adopting them, and an adopt would also take a claim under which another call is
+ * working. So each call first takes the reservation's <em>guard</em>, an ordinary lock. Only a call that ends the
+ * reservation releases a claim.
  */
 public final class Reservations {
     private static final Logger LOG = System.getLogger("dev.mortise.lock");
@@ -92,7 +95,8 @@ public final class Reservations {
                 open(held, id, length, () -> {});
                 return true;
             }
-            // The guard tells those who learn the id that the reservation has not ended.
+            // The callback may publish the id before the names are reserved. A caller that uses it then would find no
+            // claims, and report that the reservation has ended. The guard makes it report that it is in use.
             Lease guard = inspection
                     .acquireOrFindHolder(guardOf(id.digest()), options.flagged(Owners.Flag.OPENING))
                     .lease()
@@ -116,7 +120,10 @@ public final class Reservations {
         }
     }
 
-    /** A claim can outlast its deadline: after a crash during its use, or a restart of etcd. */
+    /**
+     * Acquires the name, and first ends a reservation that is in the way although its deadline has passed. A claim
+     * outlasts its deadline after a crash during its use, or a restart of etcd.
+     */
     private Optional<Lease> acquire(String name, LeaseOptions options) throws InterruptedException {
         Inspection.Tried tried = inspection.acquireOrFindHolder(name, options);
         Optional<Owners.Tag> overdue = tried.claim()
@@ -224,7 +231,8 @@ public final class Reservations {
             for (int i = 0; i < names.size(); i++) {
                 adopt(guard, names.get(i), found.get(i), tag, options).ifPresent(held::add);
             }
-            // A missing name ends the whole set. So does the deadline, until the claims show that they are in use.
+            // If one name is missing, the whole reservation has ended. The deadline is checked again, because it may
+            // have passed before the claims were marked as in use, and remaining() may then have reported the end.
             live &= held.size() == names.size() && !isOver(deadline);
             next = live ? change.apply(derive(held, List.of(guard)), deadline) : Instant.EPOCH;
         } catch (Throwable e) {
@@ -243,8 +251,9 @@ public final class Reservations {
     }
 
     /**
-     * Releases the names, and throws unless one is known to be gone. Otherwise the next call would find the reservation
-     * whole, and be done too. A release that failed is retried in the background.
+     * Releases the names, and throws unless at least one is known to be gone. If all claims were still there, the next
+     * call would find the reservation intact, and report DONE a second time. A release that failed is retried in the
+     * background.
      */
     private void end(List<Lease> held, String digest, List<String> names, LeaseOptions options) {
         boolean confirmed = false;
@@ -270,7 +279,11 @@ public final class Reservations {
         }
     }
 
-    /** A read can show a release that a synchronous standby still lacks. A later grant is confirmed only after it. */
+    /**
+     * Makes sure that a release which a read has shown is durable. A synchronous standby may still lack it, and a
+     * failover would then bring the reservation back. The store confirms a later grant only after that release, so this
+     * takes a spare lock once.
+     */
     private boolean flush(String digest, LeaseOptions options) throws InterruptedException {
         Optional<Lease> grant = inspection
                 .acquireOrFindHolder(guardOf(digest) + "/end", options)

@@ -66,7 +66,11 @@ public final class Revocation {
                 });
     }
 
-    /** The claim's lease reaches the reservation's deadline, but its user relies on it only while it holds the guard. */
+    /**
+     * Revokes a reservation that a call is using. Its claim can last until the reservation's distant deadline, but that
+     * call relies on it only while it holds the guard. So the name is free at once if the guard is free, and otherwise
+     * after the guard's lease.
+     */
     private Optional<Duration> revokeInUse(String name, Holder holder, String guard, LeaseOptions options) {
         Duration lease = reliedOn(holder);
         // The guard can end between the refusal and its adopt.
@@ -109,7 +113,8 @@ public final class Revocation {
         return Patience.ofCleanup(context)
                 .retryingUninterruptibly(
                         () -> backend.adopt(grantOf(name, holder), broken).map(heir -> {
-                            // A store may start the heir's lease before the holder's last renewal.
+                            // A store may date the heir's lease from before the holder's last renewal, and would then
+                            // end it while the holder still relies on its own. This renewal restarts it.
                             backend.renew(List.of(heir));
                             return context.guarantees().freedWithin(closed);
                         }));

@@ -26,7 +26,10 @@ public final class TermThread implements Term {
 
     private volatile boolean inUserCode;
 
-    /** If present, the term outlasts the body, and this ends it. */
+    /**
+     * The callback that stops the leader's work. If there is one, the body only starts that work, and the term lasts
+     * until an interrupt.
+     */
     private final @Nullable LockBody<?> lost;
 
     private final Thread thread;
