@@ -64,8 +64,8 @@ final class RenewalBatch {
 
     /**
      * Renews each server's leases in a background task, even if there is only one server, because the write of a long
-     * pipeline can block. Once one server has responded, the others get a quarter of the call timeout; their leases
-     * then stay unknown.
+     * pipeline can block. Once one task has ended, with a response or a failure, the others get a quarter of the call
+     * timeout. The leases that they have not confirmed by then stay unknown, and the engine retries them.
      */
     private void renewInParallel(Collection<List<Request>> groups, Deadline wait, Results results)
             throws StoreFailure, InterruptedException {

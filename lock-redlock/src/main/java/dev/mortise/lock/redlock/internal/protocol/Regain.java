@@ -66,7 +66,8 @@ public final class Regain {
     }
 
     /**
-     * Records that a server lacks the claim. Nothing is sent if the claim is released within {@link #DELAY_NANOS}.
+     * Records that a server lacks the claim. Unless a regain is already under way, nothing is sent for {@link
+     * #DELAY_NANOS}, so a claim that is released sooner costs no request.
      *
      * @param since when its current lease began
      */
