@@ -141,8 +141,7 @@ final class LatestAttempt {
         assert context.holdsMutex();
         Claim sent = claim;
         // A blocking caller runs its own acquire, so it cannot be leaving while that call runs. The call is still in
-        // the
-        // caller's mailbox, where nobody will take it, and there is nothing to undo.
+        // the caller's mailbox, where nobody will take it, and there is nothing to undo.
         if (sent == null || (runsOnCallingThread() && sendsItself)) {
             return false;
         }

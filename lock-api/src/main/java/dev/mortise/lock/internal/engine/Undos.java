@@ -209,8 +209,8 @@ final class Undos {
 
     /**
      * Fails the call after two call timeouts. A closing client does not retry, so a release that timed out in a long
-     * queue would leave its lock to expire. There the time is extended for as long as the store acknowledges other
-     * releases.
+     * queue would leave its lock to expire. There the time is extended while the store acknowledges other releases,
+     * until the claim has expired.
      */
     private void setTimeout(Undo undo, int call) {
         long start = context.now();

@@ -20,8 +20,8 @@ import org.jspecify.annotations.Nullable;
  * <p><b>The gate</b> is held by the caller that is being served.
  *
  * <p><b>{@code #next}</b> is held by the caller that gets the gate next. The head of a client's queue takes it, then
- * takes the gate, and then releases it. Without it, on a store whose waiters poll, the client that has just released
- * the gate would always get it back.
+ * takes the gate, and then releases {@code #next}. Without that lock, on a store whose waiters poll, the client that
+ * has just released the gate would always get it back.
  *
  * <p><b>{@code #wait}</b> is held by a caller that stays in the gate, to wait for permits or to write. Other callers
  * then leave room for it. They also know that the gate will not be free in a moment, as it is behind a caller that only
@@ -101,7 +101,8 @@ public final class Gate {
 
     /**
      * One caller's wait for the gate. The wait may be cut into short slices, between which the caller tries its bypass.
-     * It keeps {@code #next} meanwhile, or its place in that lock's queue, so that others do not overtake it.
+     * It keeps {@code #next} meanwhile or, after the first slices, its place in that lock's queue, so that others do
+     * not overtake it.
      */
     private final class Approach implements AutoCloseable {
         private Optional<Lease> next = Optional.empty();

@@ -30,7 +30,7 @@ import org.jspecify.annotations.Nullable;
  * claim, whose owner id carries the reservation's digest and deadline.
  *
  * <p>A call changes those claims by adopting them, and an adopt would also take a claim under which another call is
- * working. So each call first takes the reservation's <em>guard</em>, an ordinary lock. Only a call that ends the
+ * working. So each such call first takes the reservation's <em>guard</em>, an ordinary lock. Only a call that ends the
  * reservation releases a claim.
  */
 public final class Reservations {
