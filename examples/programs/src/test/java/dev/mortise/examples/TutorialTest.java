@@ -23,15 +23,25 @@ import org.junit.jupiter.api.Test;
 @InCi("the README's programs")
 class TutorialTest extends Programs {
     @Test
+    void theReadmesFirstLinesTakeALock() throws Exception {
+        Files.writeString(
+                data.resolve("Main.java"), """
+                import dev.mortise.lock.*;
+                class Main { public static void main(String[] args) throws Exception { %s } }
+                """.formatted(block("README.md", 1).replace("redis://localhost", redis())));
+        assertThat(finish(run(""))).containsPattern("Its token is \\d+");
+    }
+
+    @Test
     void theReadmesProgramWritesItsFile() throws Exception {
-        save("README.md", 1);
+        save("README.md", 2);
         assertThat(finish(run(""))).containsPattern("token \\d+");
         assertThat(data.resolve("report.txt")).hasContent("done");
     }
 
     @Test
     void theReadmesStoresAreChosenAndItsKitCompiles() throws Exception {
-        String stores = block("README.md", 2)
+        String stores = block("README.md", 4)
                 .replace("redis://localhost", redis())
                 .replace(
                         "etcd://localhost",
@@ -41,7 +51,7 @@ class TutorialTest extends Programs {
                 import dev.mortise.lock.spi.*;
                 import dev.mortise.lock.tck.*;
                 class Main { public static void main(String[] args) throws Exception { %s } }
-                %s""".formatted(stores, block("README.md", 3)));
+                %s""".formatted(stores, block("README.md", 5)));
         assertThat(finish(run(""))).contains("in Redis", "in etcd");
     }
 

@@ -42,9 +42,9 @@ class PackagesTest {
         maven.run(clone, "install", "-Dmortise.quick", "-DskipTests", "-Prelease");
     }
 
-    private static String block(String page, String language) throws IOException {
+    private static String block(String page, String language, int number) throws IOException {
         return Files.readString(clone.resolve(page))
-                .split("```" + language + "\n", 2)[1]
+                .split("```" + language + "\n", -1)[number]
                 .split("```", 2)[0];
     }
 
@@ -53,8 +53,8 @@ class PackagesTest {
         Path project = folder.resolve(name);
         Files.writeString(
                 Files.createDirectories(project.resolve("src/main/java")).resolve("Demo.java"),
-                block("README.md", "java"));
-        String dependency = block("README.md", "xml");
+                block("README.md", "java", 2));
+        String dependency = block("README.md", "xml", 1);
         Files.writeString(
                 project.resolve("pom.xml"),
                 Files.readString(Path.of("src/test/resources/plain-pom.xml"))
@@ -63,7 +63,7 @@ class PackagesTest {
                                 modules.stream()
                                         .map(module -> dependency.replace("lock-jdbc", module))
                                         .collect(Collectors.joining()))
-                        .replace("TRANSFORMERS", block("docs/packages.md", "xml")));
+                        .replace("TRANSFORMERS", block("docs/packages.md", "xml", 1)));
         return project;
     }
 
