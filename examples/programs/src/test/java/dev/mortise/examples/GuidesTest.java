@@ -61,6 +61,7 @@ class GuidesTest {
                 "src",
                 "../../integrations/acceptance/src/test/java",
                 "../existing-lock/src",
+                "../spring-boot/src",
                 "../../lock-etcd/src/test/java",
                 "../../lock-mongodb/src/test/java")) {
             for (Path source : files(folder)) {
@@ -71,6 +72,7 @@ class GuidesTest {
         guides.removeIf(file -> !file.toString().endsWith(".md"));
         assertThat(guides).isNotEmpty();
         guides.add(Path.of("../../docs/spring.md"));
+        guides.add(Path.of("../../docs/spring-transactions.md"));
         guides.add(Path.of("../../docs/using.md"));
         guides.add(Path.of("../../docs/safety.md"));
         guides.add(Path.of("../../docs/other-libraries.md"));
