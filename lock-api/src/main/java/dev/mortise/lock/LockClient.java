@@ -266,17 +266,25 @@ public final class LockClient implements AutoCloseable {
     }
 
     /**
-     * Ends all waits and leases. Waits throw {@link IllegalStateException}. Each holder is told of a {@link Loss}, and
-     * {@code run} and {@code call} throw {@link LeaseLostException}. Idempotent.
+     * Ends all waits and leases, in four steps. Idempotent.
      *
-     * <p>Before that, a running {@link Job#untilDone}, {@link Job#untilDoneEvery}, {@link Once} or call of a {@link
-     * Reservation} gets up to one call timeout to finish and record its success, and no new one starts. One that takes
-     * longer is not recorded.
+     * <p>First, a running {@link Job#untilDone}, {@link Job#untilDoneEvery}, {@link Once} or call of a {@link
+     * Reservation} gets up to one call timeout to finish and record its success. One that takes longer is not recorded.
+     * New work of these kinds, and any new job, gets an {@link IllegalStateException}.
      *
-     * <p>A lock is released once its loss callbacks and its body have returned. This method waits at most one more call
-     * timeout for them. It then waits for the releases, until the store has acknowledged none for a call timeout. The
-     * lock of a body that runs longer is not renewed, but stays held until the body returns or the lease ends; the
-     * connections close then. Only the body of an {@link Election} is interrupted.
+     * <p>Second, waits throw {@link IllegalStateException}. Each holder is told of a {@link Loss}, and {@code run} and
+     * {@code call} throw {@link LeaseLostException}. Only the body of an {@link Election} is interrupted. A waiting
+     * thread that you have interrupted before gets {@link InterruptedException}, or keeps its flag. This method itself
+     * leaves no flag set.
+     *
+     * <p>Third, each lock is released as soon as its loss callbacks and its body have returned, or its thread has
+     * unlocked its {@link ThreadLock}. The client cannot see work under a lease from {@code acquire()}, so only the
+     * callbacks delay that release. This method waits at most one more call timeout for the holders. The lock of a body
+     * that runs longer is not renewed, but stays held until the body returns or the lease ends; the connections close
+     * then.
+     *
+     * <p>Last, it waits for the releases, and gives up if the store acknowledges none for a call timeout. That step has
+     * no overall time limit. Closing the connections to a silent etcd or ZooKeeper takes up to 2 s more.
      */
     @Override
     public void close() {
