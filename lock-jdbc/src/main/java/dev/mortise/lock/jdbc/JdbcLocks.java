@@ -32,6 +32,9 @@ import javax.sql.DataSource;
  * <pre>{@code
  * LockClient locks = LockClient.builder(JdbcLocks.table(dataSource)).build();
  * }</pre>
+ *
+ * <p>If a borrowed connection has an open transaction, that can be the pool's own or the application's. To tell them apart,
+ * the backend borrows a second connection, and waits up to 250 ms for it.
  */
 public final class JdbcLocks {
     /** The longest call timeout that a client chooses by default. */
