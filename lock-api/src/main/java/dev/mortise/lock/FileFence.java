@@ -36,14 +36,15 @@ import java.util.stream.Stream;
  *
  * <p>All callers must use the tokens of one exclusive lock. The file system must rename atomically, and show every change of a
  * folder to all callers at once. Each call updates the token's modification time, so a job that deletes old files
- * spares a token in use.
+ * spares a token in use. A kill can leave an unused entry {@code .fence-*} beside the file, which you can delete while no
+ * caller runs.
  *
  * <p>Several users can share the file:
  *
  * <ul>
  *   <li>The new file keeps the old one's mode. It keeps the group if the caller is a member, or if the file's folder has
- *       that group and the setgid bit. It keeps the owner if the caller is root. It loses an access control list, so set a
- *       default list on the file's folder instead.
+ *       that group and the setgid bit ({@code chmod g+s}). It keeps the owner if the caller is root. It loses an access
+ *       control list, so set a default list on the file's folder instead.
  *   <li>The token's folder must be writable for every caller, readers too. The first call gives it the mode, group and
  *       owner of the file's folder, within the same limits. Later calls leave these alone.
  *   <li>In a sticky folder (mode 1777), the token's folder is writable only for its creator and for those who may write
