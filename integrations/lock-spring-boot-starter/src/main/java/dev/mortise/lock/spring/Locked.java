@@ -25,8 +25,8 @@ import org.springframework.aot.hint.annotation.Reflective;
  * <p>The lock is reentrant, except for a method that returns a {@code Future} or {@code CompletionStage}, which keeps it
  * until that completes. As with all of Spring's proxies, a call from within the same bean is not intercepted. Other methods
  * that no proxy intercepts, or whose work would outlive the lock, are refused at start-up, with one exception: if the
- * bean is in a circular reference, Spring's scheduler and listeners call it without the lock. Start-up then logs a
- * warning, and the remedy is to make that reference {@code @Lazy}.
+ * bean is in a circular reference, Spring's scheduler and message listeners can call it without the lock. Start-up then
+ * logs a warning, and the remedy is to make that reference {@code @Lazy}.
  *
  * <p>The method always waits for its lock on its caller's thread, also if it returns a future. On an event loop, use {@link
  * dev.mortise.lock.DistributedLock#callAsync} instead.
