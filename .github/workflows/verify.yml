@@ -37,17 +37,17 @@ jobs:
           - lock-redis
           - lock-zookeeper
           - lock-redlock
-          - lock-mongodb
-          - lock-cli
-          - lock-bench
+          - extras/lock-mongodb
+          - extras/lock-cli
+          - extras/lock-bench
           - examples/programs
           - examples/existing-lock
           - examples/spring-boot
-          - integrations/lock-micrometer
-          - integrations/lock-shedlock
-          - integrations/lock-spring-integration
-          - integrations/lock-spring-boot-starter
-          - integrations/acceptance
+          - extras/lock-micrometer
+          - extras/lock-shedlock
+          - extras/lock-spring-integration
+          - extras/lock-spring-boot-starter
+          - extras/acceptance
     uses: ./.github/workflows/level.yml
     with:
       arguments: --faults ${{ matrix.module }}

@@ -59,11 +59,11 @@ class GuidesTest {
         StringBuilder sources = new StringBuilder();
         for (String folder : List.of(
                 "src",
-                "../../integrations/acceptance/src/test/java",
+                "../../extras/acceptance/src/test/java",
                 "../existing-lock/src",
                 "../spring-boot/src",
                 "../../lock-etcd/src/test/java",
-                "../../lock-mongodb/src/test/java")) {
+                "../../extras/lock-mongodb/src/test/java")) {
             for (Path source : files(folder)) {
                 sources.append(withoutSpaces(Files.readString(source)));
             }

@@ -26,7 +26,10 @@ public final class ConformanceTable {
             "RedisTckTest", "RedlockTckTest", "ThreeMembersTckTest", "ZooKeeperTckTest", "PostgresAdvisoryTckTest");
 
     static final boolean SHORT_REQUESTED = Boolean.getBoolean("mortise.tck.short");
-    static final Path FILE = Path.of("../docs/conformance.md");
+
+    /** A test runs in its module's folder, which is in the root or in {@code extras}. */
+    static final Path FILE = Path.of(Files.exists(Path.of("../pom.xml")) ? ".." : "../..", "docs/conformance.md");
+
     private static final Pattern RULE = Pattern.compile("\\d+\\.\\d+");
 
     /** The rules that the table abbreviates as "hand-over". */

@@ -1,0 +1,72 @@
+package dev.mortise.acceptance;
+
+import static dev.mortise.acceptance.PrivateMaven.ROOT;
+import static dev.mortise.acceptance.PrivateMaven.VERSION;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/** Builds fat jars under Boot's parent POM, from the POMs and jars of this build. */
+final class OutsideBuild {
+    static final List<String> BOOT_VERSIONS =
+            List.of(System.getProperty("mortise.boot-versions").split(",", -1));
+
+    private final Path folder;
+    final PrivateMaven maven;
+
+    OutsideBuild(Path folder) throws IOException {
+        this.folder = folder;
+        maven = new PrivateMaven(folder);
+        install("mortise", ROOT);
+        install("mortise-bom", ROOT.resolve("bom"));
+        install("lock-api", ROOT.resolve("lock-api"));
+        for (String kind : LiveBackend.KINDS) {
+            install("lock-" + kind, ROOT.resolve("lock-" + kind));
+        }
+        for (String module :
+                List.of("lock-micrometer", "lock-shedlock", "lock-spring-integration", "lock-spring-boot-starter")) {
+            install(module, ROOT.resolve("extras").resolve(module));
+        }
+    }
+
+    private void install(String artifact, Path module) throws IOException {
+        Path target = Files.createDirectories(maven.group().resolve(artifact).resolve(VERSION));
+        String file = artifact + "-" + VERSION;
+        Files.copy(module.resolve("pom.xml"), target.resolve(file + ".pom"));
+        if (artifact.startsWith("lock-")) {
+            Files.copy(module.resolve("target/" + file + ".jar"), target.resolve(file + ".jar"));
+        }
+    }
+
+    /** Builds a web application of one class, with the starter and further dependencies, each {@code GROUP:ARTIFACT[:VERSION]}. */
+    synchronized Path fatJar(
+            String boot, String mainClass, String source, List<String> dependencies, String... mavenOptions)
+            throws Exception {
+        Path project = Files.createTempDirectory(folder, boot);
+        Files.writeString(
+                Files.createDirectories(project.resolve("src/main/java")).resolve(mainClass + ".java"), source);
+        Files.writeString(
+                project.resolve("pom.xml"),
+                Files.readString(Path.of("src/test/resources/outside-pom.xml"))
+                        .replace("BOOT_VERSION", boot)
+                        .replace("MORTISE_VERSION", VERSION)
+                        .replace(
+                                "<!-- DEPENDENCIES -->",
+                                dependencies.stream().map(OutsideBuild::xml).collect(Collectors.joining())));
+        maven.run(
+                project,
+                Stream.concat(Stream.of(mavenOptions), Stream.of("-Dmaven.test.skip", "package"))
+                        .toArray(String[]::new));
+        return project.resolve("target/outside-1.jar");
+    }
+
+    private static String xml(String dependency) {
+        String[] parts = dependency.split(":", -1);
+        return "<dependency><groupId>%s</groupId><artifactId>%s</artifactId>%s</dependency>"
+                .formatted(parts[0], parts[1], parts.length > 2 ? "<version>" + parts[2] + "</version>" : "");
+    }
+}

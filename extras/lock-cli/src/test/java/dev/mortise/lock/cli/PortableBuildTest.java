@@ -1,0 +1,56 @@
+package dev.mortise.lock.cli;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.mortise.lock.RealTime;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Test;
+
+/** A checkout with Git's Windows defaults, on a path without {@code flock}, {@code setsid} or {@code stat}. */
+@RealTime
+class PortableBuildTest extends CommandTest {
+    private static final String PROGRAMS =
+            "java javac jar mvn sh basename cat chmod cksum cp cut date dirname expr find"
+                    + " grep head id locale ls mkdir mv paste readlink rm sed sort tr uname";
+
+    @Test
+    void buildsOnceAndRunsEverythingButRun() throws Exception {
+        Files.createDirectory(folder.resolve("bin"));
+        output(shell("for each in " + PROGRAMS + "; do ln -s \"$(command -v $each || echo $each)\" bin/$each; done;"
+                + " git -C \"$0\" -c core.autocrlf=true checkout-index -a --prefix=\"$PWD/my clone/\""));
+
+        Mortise first = portable("./mortise stores");
+        Mortise second = portable("examples/run auction");
+        assertThat(output(first)).contains("redis");
+        assertThat(output(second)).contains("token");
+        assertThat(first.err() + second.err()).containsOnlyOnce("building (").containsOnlyOnce("waiting for another");
+
+        assertThat(output(portable("./mortise tck \"$MORTISE_STORE\" --replay 'acquire 0 a; release 0 a'")))
+                .contains("0 broken");
+        assertThat(output(portable("./mortise status a"))).contains("is free");
+        Mortise run = portable("./mortise run a -- sh -c 'echo ran'");
+        assertThat(run.exit()).isNotZero();
+        assertThat(run.out()).isEmpty();
+        assertThat(run.err()).contains("needs the programs setsid");
+    }
+
+    private Mortise portable(String command) throws IOException {
+        return shell("export PATH=\"$PWD/bin\" MORTISE_STORE=\"jdbc:sqlite:$PWD/locks.db\"; cd 'my clone'; " + command);
+    }
+
+    private Mortise shell(String script) throws IOException {
+        ProcessBuilder builder = processes.track(new ProcessBuilder(
+                "sh", "-ec", script, Path.of("../..").toAbsolutePath().toString()));
+        builder.directory(folder.toFile()).environment().put("JAVA_HOME", System.getProperty("java.home"));
+        return Mortise.start(folder, builder);
+    }
+
+    private static String output(Mortise run) throws Exception {
+        assertThat(run.process.waitFor(8, TimeUnit.MINUTES)).as(run::err).isTrue();
+        assertThat(run.exit()).as(run.err() + run.out()).isZero();
+        return run.out();
+    }
+}

@@ -1,0 +1,90 @@
+package dev.mortise.lock.cli.release;
+
+import java.io.File;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+
+/** A release, built from git history, and {@link Application} compiled against it. */
+final class ReleasedBuild {
+    private static final Path CHECKOUT = Path.of("../..").toAbsolutePath().normalize();
+
+    private final Path folder;
+
+    private ReleasedBuild(Path folder) {
+        this.folder = folder;
+    }
+
+    static ReleasedBuild in(Path folder, String commit) throws IOException, InterruptedException {
+        ReleasedBuild build = new ReleasedBuild(Files.createDirectories(folder));
+        build.run(
+                "commit " + commit + " is needed; use a full clone, or run: git fetch --unshallow",
+                "git",
+                "-C",
+                CHECKOUT.toString(),
+                "archive",
+                "-o",
+                folder.resolve("release.tar").toString(),
+                commit);
+        build.run("cannot unpack the release", "tar", "xf", "release.tar");
+        build.run(
+                "cannot build the release",
+                "mvn",
+                "-B",
+                "-ntp",
+                "-pl",
+                "lock-cli",
+                "-am",
+                "-Dmortise.quick",
+                "package");
+        build.compile(Application.class);
+        return build;
+    }
+
+    /** Compiles a class of the application against the release. */
+    void compile(Class<?> type) throws IOException, InterruptedException {
+        Path source = Path.of("src/test/java", type.getName().replace('.', '/') + ".java");
+        run(
+                "the application may use released API only",
+                Path.of(System.getProperty("java.home"), "bin", "javac").toString(),
+                "-proc:none",
+                "-cp",
+                releasedClassPath(),
+                "-d",
+                "application",
+                source.toAbsolutePath().toString());
+    }
+
+    Path sources() {
+        return folder;
+    }
+
+    String releasedClassPath() {
+        return withApplication(folder.resolve("lock-cli/target/quick/mortise/lib") + "/*");
+    }
+
+    /** The same application binary over the current build, as after an upgrade without recompilation. */
+    String currentClassPath() {
+        return withApplication(System.getProperty("java.class.path"));
+    }
+
+    private String withApplication(String libraries) {
+        return folder.resolve("application") + File.pathSeparator + libraries;
+    }
+
+    private void run(String ifFailed, String... command) throws IOException, InterruptedException {
+        Path log = folder.resolve("build.log");
+        Process process = new ProcessBuilder(command)
+                .directory(folder.toFile())
+                .redirectErrorStream(true)
+                .redirectOutput(log.toFile())
+                .start();
+        try {
+            if (process.waitFor() != 0) {
+                throw new AssertionError(ifFailed + "\n" + Files.readString(log));
+            }
+        } finally {
+            process.destroyForcibly();
+        }
+    }
+}
