@@ -11,6 +11,8 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /**
  * Runs {@code ./verify} with this project's POM on three small modules. The second stands for a store and depends on
@@ -186,6 +188,30 @@ class VerifyTest extends CommandTest {
                 .hasSameTextualContentAs(folder.resolve("ran/Kept"));
         assertThat(testsRunBy("sh verify --faults second")).containsOnly("Second", "Quick", "Kept", "Fault");
         assertThat(testsRunBy("sh verify second")).containsOnly("Second", "Quick", "Kept", "Fault", "Slow");
+    }
+
+    /** A script takes Maven's place, and records its arguments. */
+    @ParameterizedTest
+    @CsvSource({
+        "lock-cli, extras/lock-cli",
+        "./lock-bench/, extras/lock-bench",
+        "lock-mongodb, extras/lock-mongodb",
+        "integrations/acceptance, extras/acceptance",
+        "integrations/lock-micrometer, extras/lock-micrometer",
+        "integrations/lock-shedlock, extras/lock-shedlock",
+        "integrations/lock-spring-boot-starter, extras/lock-spring-boot-starter",
+        "integrations/lock-spring-integration, extras/lock-spring-integration",
+        "extras/lock-cli, extras/lock-cli",
+        "lock-redis, lock-redis"
+    })
+    void aModuleMayBeNamedByItsFormerFolder(String name, String module) throws Exception {
+        write("pom.xml", Files.readString(Path.of("../../pom.xml")));
+        write("bin/mvn", "#!/bin/sh\necho 'Apache Maven 3.9.0'; echo \"$@\" >arguments\n");
+        Mortise run = shell("chmod +x bin/mvn; PATH=\"$PWD/bin:$PATH\" sh verify " + name);
+        assertThat(run.exit()).as(run.err()).isZero();
+        assertThat(folder.resolve("arguments"))
+                .content()
+                .endsWith(" -pl %s -am -Dmortise.only=%1$s\n".formatted(module));
     }
 
     @Test
