@@ -33,7 +33,10 @@ class ConformanceTest {
                         "lock-tck");
         List<Row> reported = new ArrayList<>();
         for (Row row : rows) {
-            Path folder = Path.of("../..", row.module(), "target", "lock-tck");
+            Path module = Path.of("../..", row.module());
+            assertThat(module.resolve("pom.xml")).exists();
+            // A module has no reports unless this build, or an earlier one, has tested it.
+            Path folder = module.resolve("target/lock-tck");
             if (Files.isDirectory(folder)) {
                 // The kit's own model stores leave reports too, and have no row.
                 try (DirectoryStream<Path> files = Files.newDirectoryStream(folder, "*." + row.test() + ".json")) {

@@ -6,6 +6,9 @@ import dev.mortise.lock.RealTime;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.FileTime;
+import java.time.Instant;
+import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
@@ -35,6 +38,25 @@ class PortableBuildTest extends CommandTest {
         assertThat(run.exit()).isNotZero();
         assertThat(run.out()).isEmpty();
         assertThat(run.err()).contains("needs the programs setsid");
+
+        assertThatEachChangeStartsABuild();
+    }
+
+    /** Maven is replaced by a program that fails, so that no build takes time. */
+    private void assertThatEachChangeStartsABuild() throws Exception {
+        output(shell("rm bin/mvn; printf '#!/bin/sh\\nexit 1\\n' >bin/mvn; chmod +x bin/mvn"));
+        for (String module : List.of("lock-api", "extras/lock-cli", "extras/lock-mongodb")) {
+            for (String source : List.of("pom.xml", "src/main/java")) {
+                Path changed = folder.resolve("my clone").resolve(module).resolve(source);
+                FileTime before = Files.getLastModifiedTime(changed);
+                Files.setLastModifiedTime(changed, FileTime.from(Instant.now()));
+                Mortise run = portable("./mortise --version");
+                assertThat(run.exit()).as(changed.toString()).isEqualTo(70);
+                assertThat(run.err()).contains("the sources have changed");
+                Files.setLastModifiedTime(changed, before);
+            }
+        }
+        assertThat(output(portable("./mortise --version"))).startsWith("mortise ");
     }
 
     private Mortise portable(String command) throws IOException {

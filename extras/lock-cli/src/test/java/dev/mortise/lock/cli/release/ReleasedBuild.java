@@ -5,7 +5,10 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 
-/** A release, built from git history, and {@link Application} compiled against it. */
+/**
+ * A release, built from git history, and {@link Application} compiled against it. Up to 1.3.0, {@code lock-cli} is in the
+ * root.
+ */
 final class ReleasedBuild {
     private static final Path CHECKOUT = Path.of("../..").toAbsolutePath().normalize();
 
