@@ -165,7 +165,7 @@
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-surefire-plugin</artifactId>
         <configuration>
-          <!-- The starter must work without these. The tests that use them are in integrations/acceptance. -->
+          <!-- The starter must work without these. The tests that use them are in extras/acceptance. -->
           <classpathDependencyExcludes>
             <exclude>dev.mortise:lock-redis</exclude>
             <exclude>dev.mortise:lock-mongodb</exclude>

@@ -16,7 +16,7 @@ import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
-/** The command: {@code java -jar lock-bench/target/bench/lock-bench.jar}. */
+/** The command: {@code java -jar extras/lock-bench/target/bench/lock-bench.jar}. */
 @Command(
         name = "bench",
         description = {

@@ -15,7 +15,7 @@ import net.javacrumbs.shedlock.core.SimpleLock;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Tests what ShedLock's own suite does not cover. That suite runs in {@code integrations/acceptance}. */
+/** Tests what ShedLock's own suite does not cover. That suite runs in {@code extras/acceptance}. */
 class MortiseLockProviderTest {
     private final InMemoryBackend store = new InMemoryBackend();
     private final LockClient client =
