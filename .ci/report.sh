@@ -25,7 +25,7 @@ progress() {
     }
 }
 
-# Prints a row for each report that the kit wrote in this run. It relies on the indentation of the kit's JSON.
+# Prints a row for each report that the TCK wrote in this run. It relies on the indentation of the TCK's JSON.
 kit_table() {
     reports=$(find . -path '*/target/lock-tck/*.json' ! -path '*/broken/*' -newer "$started" | sort)
     [ -n "$reports" ] || return 0

@@ -11,7 +11,7 @@
   </parent>
 
   <artifactId>lock-tck</artifactId>
-  <name>Mortise: the compatibility kit</name>
+  <name>Mortise: the TCK</name>
   <description>Tests for authors of backends: extend LockTck, and each rule of docs/spec.md is a test.</description>
 
   <dependencies>
@@ -57,7 +57,7 @@
         </configuration>
         <executions>
           <execution>
-            <!-- Fixtures for the kit runs of our own stores. -->
+            <!-- Fixtures for the TCK runs of our own stores. -->
             <id>test-helpers</id>
             <goals>
               <goal>test-jar</goal>

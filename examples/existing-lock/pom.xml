@@ -13,7 +13,7 @@
 
   <artifactId>example-existing-lock</artifactId>
   <name>Example: test an existing lock</name>
-  <description>The kit, run against four Redis locks that are not Mortise backends.</description>
+  <description>The TCK, run against four Redis locks that are not Mortise backends.</description>
 
   <properties>
     <maven.deploy.skip>true</maven.deploy.skip>

@@ -10,7 +10,7 @@
   <version>1.4.0-SNAPSHOT</version>
 
   <name>Example: a lock in a Hazelcast cluster</name>
-  <description>A backend of Mortise as somebody else would write it, and the kit's verdict on it.</description>
+  <description>A backend of Mortise as somebody else would write it, and the TCK's verdict on it.</description>
   <licenses>
     <license>
       <name>Apache-2.0</name>
@@ -42,7 +42,7 @@
       <version>5.7.0</version>
     </dependency>
     <dependency>
-      <!-- The kit, which includes JUnit. -->
+      <!-- The TCK, which includes JUnit. -->
       <groupId>dev.mortise</groupId>
       <artifactId>lock-tck</artifactId>
       <version>${mortise.version}</version>
@@ -68,7 +68,7 @@
         <version>3.6.1</version>
         <configuration>
           <systemPropertyVariables>
-            <!-- Hazelcast's clients log every connection, and the kit breaks many. -->
+            <!-- Hazelcast's clients log every connection, and the TCK breaks many. -->
             <hazelcast.logging.type>none</hazelcast.logging.type>
           </systemPropertyVariables>
         </configuration>

@@ -93,7 +93,7 @@
         </exclusion>
       </exclusions>
     </dependency>
-    <!-- The kit needs it. The parent's test scope would otherwise keep it out of the program. -->
+    <!-- The TCK needs it. The parent's test scope would otherwise keep it out of the program. -->
     <dependency>
       <groupId>net.jqwik</groupId>
       <artifactId>jqwik</artifactId>

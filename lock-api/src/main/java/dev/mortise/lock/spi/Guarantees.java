@@ -10,7 +10,7 @@ import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The guarantees that a backend declares. The client relies on them without checking; the compatibility kit tests them.
+ * The guarantees that a backend declares. The client relies on them without checking; the TCK tests them.
  * Immutable.
  */
 public final class Guarantees {

@@ -16,7 +16,7 @@ import java.util.function.Consumer;
  *       and {@link #close}.
  *   <li><b>Three features are optional,</b> and declared in the {@link Guarantees}: hand-over ({@link #adopt} and
  *       {@link #holder}), marks ({@link #advance}) and listing ({@link #holders}).
- *   <li>{@link #release(Claim, Claim, Consumer)} only saves a request, and {@link #serverVersions} only informs the kit's
+ *   <li>{@link #release(Claim, Claim, Consumer)} only saves a request, and {@link #serverVersions} only informs the TCK's
  *       report.
  *   <li><b>Only a store with sessions</b> or shared leases needs the hooks {@link #detached} and {@link #quarantined}.
  *   <li>{@code toString} names a backend in logs and errors, if it was not opened by URI. It must contain no secret.
@@ -229,7 +229,7 @@ public interface LockBackend extends AutoCloseable {
     }
 
     /**
-     * Returns the distinct products and versions of the servers, such as {@code Redis 7.0.15}, for the kit's report. The
+     * Returns the distinct products and versions of the servers, such as {@code Redis 7.0.15}, for the TCK's report. The
      * default is empty.
      *
      * @throws LockStoreException if the store did not respond

@@ -3,8 +3,8 @@ package dev.mortise.lock.tck;
 import dev.mortise.lock.spi.StoreEvent;
 
 /**
- * A fault that the kit injects into a store or its network through {@link Faults#begin}. Each fault is one case of an
- * event in {@link dev.mortise.lock.spi.Guarantees}. The kit injects every fault in {@link Faults#possible}, whether or
+ * A fault that the TCK injects into a store or its network through {@link Faults#begin}. Each fault is one case of an
+ * event in {@link dev.mortise.lock.spi.Guarantees}. The TCK injects every fault in {@link Faults#possible}, whether or
  * not the backend declares that it survives the event.
  *
  * <p>A fault starts when {@code begin} returns, and ends when the result of {@code begin} is closed. From then on the

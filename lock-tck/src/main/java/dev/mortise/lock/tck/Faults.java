@@ -40,8 +40,8 @@ public interface Faults {
      * server itself has to detect the expiry of a lease, because it would detect it too late. A proxy that holds
      * requests back works for every store, but finds the fewest bugs.
      *
-     * <p>The kit blocks one name at a time, usually for half a lease, and at most until shortly after a lease's latest
-     * declared expiry. That must be less than the call timeout, or the blocked calls simply fail. The kit does not call
+     * <p>The TCK blocks one name at a time, usually for half a lease, and at most until shortly after a lease's latest
+     * declared expiry. That must be less than the call timeout, or the blocked calls simply fail. The TCK does not call
      * {@link Store#evict} meanwhile. It closes the result once, usually from another thread, while the thread that
      * called this method waits for a response. {@link #heal} does not end the block.
      *
@@ -72,7 +72,7 @@ public interface Faults {
     }
 
     /**
-     * The events that only occasionally break a guarantee in this setup. If such an event is not declared, the kit
+     * The events that only occasionally break a guarantee in this setup. If such an event is not declared, the TCK
      * injects each of its faults once, and rule 6.6 does not require that a violation is observed.
      */
     default Set<StoreEvent> seldom() {
@@ -80,7 +80,7 @@ public interface Faults {
     }
 
     /**
-     * Injects the fault for all clients, including those in other processes, and returns once it is in effect. The kit
+     * Injects the fault for all clients, including those in other processes, and returns once it is in effect. The TCK
      * injects one fault at a time. Until the fault has ended, it calls no other method of this interface that affects
      * the store or the network.
      *
@@ -93,7 +93,7 @@ public interface Faults {
     }
 
     /**
-     * The proxies through which clients reach the servers. The kit uses them to lose and delay each request of a call (rule 7.16), and for uneven latency and
+     * The proxies through which clients reach the servers. The TCK uses them to lose and delay each request of a call (rule 7.16), and for uneven latency and
      * silently dropped connections (rules 8.3 to 8.5).
      */
     default Collection<TcpProxy> clientProxies() {
@@ -103,7 +103,7 @@ public interface Faults {
     /**
      * Recognizes a chunk of data from a server, decoded as ISO 8859-1, that is one whole notification. For rule 8.4 the
      * {@link #clientProxies} drop such chunks and keep their connections working. Empty if this setup cannot
-     * distinguish notifications from responses; the kit then only drops whole connections.
+     * distinguish notifications from responses; the TCK then only drops whole connections.
      */
     default Optional<Predicate<String>> notifications() {
         return Optional.empty();
@@ -117,7 +117,7 @@ public interface Faults {
     /**
      * Restarts one member with its data, as an operator would, and returns when it has rejoined.
      *
-     * @param member the member's index, from zero; the kit restarts the members in ascending order
+     * @param member the member's index, from zero; the TCK restarts the members in ascending order
      */
     default void restartMember(int member) throws Exception {
         throw new UnsupportedOperationException("this test setup cannot restart a member");

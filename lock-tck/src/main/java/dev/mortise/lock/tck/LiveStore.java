@@ -29,7 +29,7 @@ import java.util.concurrent.locks.ReentrantReadWriteLock;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A running store that has other users. The kit performs only client operations on it, on names with a prefix. Closing
+ * A running store that has other users. The TCK performs only client operations on it, on names with a prefix. Closing
  * it releases everything that its clients acquired, however the run ended.
  */
 final class LiveStore implements Store {
@@ -82,7 +82,7 @@ final class LiveStore implements Store {
 
     @Override
     public void evict(String name) {
-        throw new UnsupportedOperationException("the kit does not evict claims in the shared store " + parsed);
+        throw new UnsupportedOperationException("the TCK does not evict claims in the shared store " + parsed);
     }
 
     @Override
@@ -212,7 +212,7 @@ final class LiveStore implements Store {
         private void begin(Claim claim) {
             if (!claim.name().startsWith(prefix)) {
                 throw new IllegalStateException(
-                        "the kit may not use a name outside its prefix: " + Claim.printable(claim.name()));
+                        "the TCK may not use a name outside its prefix: " + Claim.printable(claim.name()));
             }
             gate.readLock().lock();
             if (ended) {

@@ -15,7 +15,7 @@ import java.util.OptionalLong;
 public interface PlainLock extends AutoCloseable {
 
     /**
-     * Tries to take the lock, without waiting. Turn off any automatic renewal, because the kit lets locks expire.
+     * Tries to take the lock, without waiting. Turn off any automatic renewal, because the TCK lets locks expire.
      *
      * @param ttl the time after which the lock expires; a multiple of {@link #shortestTtl}
      * @return the handle, or empty if the lock is held
@@ -36,7 +36,7 @@ public interface PlainLock extends AutoCloseable {
     @Override
     default void close() throws Exception {}
 
-    /** A lock that was granted. The kit also uses a handle after its lock has expired, as a paused holder would. */
+    /** A lock that was granted. The TCK also uses a handle after its lock has expired, as a paused holder would. */
     interface Handle {
 
         /** Releases the lock. Called once. It may throw if the lock has expired. */
@@ -46,14 +46,14 @@ public interface PlainLock extends AutoCloseable {
          * Makes the lock expire {@code ttl} from now. Optional.
          *
          * @return false if the lock is no longer held; it may also throw then
-         * @throws UnsupportedOperationException if the lock cannot be extended; the kit then skips the rules for that
+         * @throws UnsupportedOperationException if the lock cannot be extended; the TCK then skips the rules for that
          */
         default boolean extend(Duration ttl) throws Exception {
             throw new UnsupportedOperationException("extend");
         }
 
         /**
-         * The positive fencing token that the lock issued with this grant. Optional: do not invent one, because the kit
+         * The positive fencing token that the lock issued with this grant. Optional: do not invent one, because the TCK
          * skips the token rules without it.
          */
         default OptionalLong token() throws Exception {

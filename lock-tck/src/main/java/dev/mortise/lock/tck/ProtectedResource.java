@@ -7,7 +7,7 @@ import java.util.OptionalLong;
  * It rejects any access whose token is smaller than the largest seen for that lock. Reads raise the largest token, as
  * writes do. The check and the access must be one atomic step across all processes. Must be thread-safe.
  *
- * <p>Each client process of the kit opens its own instance from {@link Store#resource()}.
+ * <p>Each client process of the TCK opens its own instance from {@link Store#resource()}.
  */
 public interface ProtectedResource extends AutoCloseable {
 

@@ -29,7 +29,7 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Runs the kit without a test framework, on a running store that may have other users. It performs only ordinary client
+ * Runs the TCK without a test framework, on a running store that may have other users. It performs only ordinary client
  * operations, on names that start with {@link #prefix}. It injects no faults and evicts no claims, and skips the rules
  * that need either. However the run ends, it releases all locks that it acquired in this JVM. If it ends early, the
  * locks of its client processes expire with their leases.
@@ -79,7 +79,7 @@ public final class TckRun {
      * locale. The default seed is the system property {@code mortise.tck.seed}, or else 1.
      *
      * @param title the lock's name in the report
-     * @param connect opens a new client of the lock; called three times, and the kit closes the clients
+     * @param connect opens a new client of the lock; called three times, and the TCK closes the clients
      */
     public static TckRun of(String title, Callable<PlainLock> connect) {
         return new TckRun(Objects.requireNonNull(title, "title"), Map.of(), Objects.requireNonNull(connect, "connect"))
@@ -99,7 +99,7 @@ public final class TckRun {
     }
 
     /**
-     * Names the proxy through which all clients of a {@link PlainLock} reach their server. The kit then also loses and
+     * Names the proxy through which all clients of a {@link PlainLock} reach their server. The TCK then also loses and
      * delays each request of each call (rule 7.16). Other users of the server are not affected. You close the proxy.
      *
      * @throws IllegalStateException if the run is for a URI
@@ -150,7 +150,7 @@ public final class TckRun {
         return this;
     }
 
-    /** Sets whether the kit starts client processes on this machine, and kills some of them. Default: true. */
+    /** Sets whether the TCK starts client processes on this machine, and kills some of them. Default: true. */
     public TckRun processes(boolean processes) {
         this.processes = processes;
         return this;
@@ -196,7 +196,7 @@ public final class TckRun {
     }
 
     /**
-     * Runs the kit, which takes from half a minute to a few minutes, and longer if the shortest lease is long.
+     * Runs the TCK, which takes from half a minute to a few minutes, and longer if the shortest lease is long.
      *
      * @throws IllegalArgumentException if the store or an option is unknown
      * @throws LockStoreException if the store cannot be used, or did not acknowledge the final releases

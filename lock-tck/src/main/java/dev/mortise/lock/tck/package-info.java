@@ -1,6 +1,8 @@
 /**
- * The compatibility kit. A backend's test class extends {@link dev.mortise.lock.tck.LockTck} and supplies a
- * {@link dev.mortise.lock.tck.Store}. The rules that the kit tests are in {@code docs/spec.md}.
+ * The technology compatibility kit (TCK).
+ *
+ * <p>A backend's test class extends {@link dev.mortise.lock.tck.LockTck} and supplies a
+ * {@link dev.mortise.lock.tck.Store}. The rules that the TCK tests are in {@code docs/spec.md}.
  */
 @NullMarked
 package dev.mortise.lock.tck;

@@ -1,4 +1,4 @@
-/** Adapters through which the kit tests four Redis locks that are not Mortise backends. */
+/** Adapters through which the TCK tests four Redis locks that are not Mortise backends. */
 @NullMarked
 package dev.mortise.examples.existing;
 

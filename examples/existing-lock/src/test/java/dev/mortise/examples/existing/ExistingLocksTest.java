@@ -27,7 +27,7 @@ import org.springframework.data.redis.connection.jedis.JedisConnectionFactory;
 import redis.clients.jedis.RedisClient;
 import redis.clients.jedis.params.SetParams;
 
-/** Runs the kit against five locks on one Redis server, and writes their reports to {@code target/reports}. */
+/** Runs the TCK against five locks on one Redis server, and writes their reports to {@code target/reports}. */
 @RealTime
 @Execution(ExecutionMode.CONCURRENT)
 class ExistingLocksTest {

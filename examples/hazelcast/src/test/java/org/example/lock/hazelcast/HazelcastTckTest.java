@@ -3,7 +3,7 @@ package org.example.lock.hazelcast;
 import dev.mortise.lock.tck.LockTck;
 import dev.mortise.lock.tck.Store;
 
-/** Runs the kit on the Hazelcast backend. */
+/** Runs the TCK on the Hazelcast backend. */
 class HazelcastTckTest extends LockTck {
     @Override
     protected Store store() throws Exception {

@@ -31,7 +31,7 @@ class NaiveTest {
             Map.entry("5.3", "the same"),
             Map.entry("5.5", "the same")));
 
-    /** Rules that the naive backend passes, which shows that the kit does not fail everything. */
+    /** Rules that the naive backend passes, which shows that the TCK does not fail everything. */
     private static final Set<String> KEPT = Set.of("0.2", "0.3", "1.3", "1.4", "4.1", "5.1", "5.4");
 
     private static final class NaiveStore extends HazelcastStore {

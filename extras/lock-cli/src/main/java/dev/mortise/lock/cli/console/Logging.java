@@ -18,7 +18,7 @@ public final class Logging {
     private static final String CONFIGURATION = """
             handlers=java.util.logging.ConsoleHandler
             .level=WARNING
-            # INFO reaches the kit's report, not the console.
+            # INFO reaches the TCK's report, not the console.
             dev.mortise.level=INFO
             # mortise run reports a lost lease and a failed renewal itself.
             dev.mortise.lock.leases.level=OFF

@@ -11,7 +11,7 @@ import java.util.logging.Logger;
 import java.util.logging.SimpleFormatter;
 
 /**
- * Holds back console warnings during a run of the kit, whose many clients would each log the same ones. Closing prints, once
+ * Holds back console warnings during a run of the TCK, whose many clients would each log the same ones. Closing prints, once
  * each, those that the result does not show. Does nothing if the user has configured logging.
  */
 final class DeferredWarnings implements AutoCloseable {

@@ -192,7 +192,7 @@ final class FenceSpace implements AutoCloseable {
     }
 
     /**
-     * Returns the reference with which the kit's processes open the resource.
+     * Returns the reference with which the TCK's processes open the resource.
      *
      * @param file a private file for the login, because other users can read a process's arguments
      */

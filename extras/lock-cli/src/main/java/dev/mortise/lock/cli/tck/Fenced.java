@@ -17,7 +17,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The resource that {@code mortise tck --fence} protects: one number per lock, in a table behind {@link JdbcFence}. The
- * class is public only so that the kit's processes can instantiate it.
+ * class is public only so that the TCK's processes can instantiate it.
  */
 public final class Fenced implements ProtectedResource {
     private final JdbcFence fence = new JdbcFence();

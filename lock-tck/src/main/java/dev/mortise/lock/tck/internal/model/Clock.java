@@ -3,7 +3,7 @@ package dev.mortise.lock.tck.internal.model;
 import dev.mortise.lock.internal.Threads;
 import java.util.concurrent.TimeUnit;
 
-/** The clock of a run: the machine's, or a virtual one in the kit's own tests. */
+/** The clock of a run: the machine's, or a virtual one in the TCK's own tests. */
 public interface Clock {
     Clock MACHINE = new Clock() {
         @Override

@@ -4,7 +4,7 @@ import dev.mortise.lock.spi.Guarantees;
 import java.time.Duration;
 
 /**
- * The durations that the kit uses. {@code -Dmortise.tck.scale=3} makes them three times as long.
+ * The durations that the TCK uses. {@code -Dmortise.tck.scale=3} makes them three times as long.
  *
  * @param shortLease the lease of scenarios, which wait for it to expire
  * @param longest the timeout for anything that must eventually happen; it detects hangs and does not measure speed

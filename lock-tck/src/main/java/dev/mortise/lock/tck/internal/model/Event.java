@@ -10,7 +10,7 @@ package dev.mortise.lock.tck.internal.model;
  * @param token the grant's token; for a read or write, the lease's token
  * @param since the grant's since; for a write, the version that it was based on
  * @param leaseNanos the granted or else the requested lease
- * @param late the delay that the kit injected into the response
+ * @param late the delay that the TCK injected into the response
  * @param batch how many grants were in the same renewal
  * @param value the version that was read or written; for a refusal, the holder's remaining time, or -1
  */

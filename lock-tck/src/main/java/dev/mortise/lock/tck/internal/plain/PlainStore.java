@@ -32,7 +32,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
-/** The kit's view of a {@link PlainLock}. All scenarios share three clients, because a client can be expensive. */
+/** The TCK's view of a {@link PlainLock}. All scenarios share three clients, because a client can be expensive. */
 @SuppressWarnings("try") // Closing passes on whatever the user's clients throw.
 public final class PlainStore implements Store {
     private static final Set<Rule> BASIC = EnumSet.of(
@@ -135,7 +135,7 @@ public final class PlainStore implements Store {
     /** Returns why this lock is not tested for a rule that {@link #applies}. */
     public String lacking(Rule rule) {
         return rule == Rule.R7_16
-                ? "the clients do not connect through the kit's proxy; see TckRun.through"
+                ? "the clients do not connect through the TCK's proxy; see TckRun.through"
                 : NEED_TOKENS.contains(rule) ? "the lock has no fencing token" : "the adapter has no extend";
     }
 
@@ -210,7 +210,7 @@ public final class PlainStore implements Store {
 
     @Override
     public void evict(String name) {
-        throw new IllegalStateException("the kit cannot evict the holder of a plain lock");
+        throw new IllegalStateException("the TCK cannot evict the holder of a plain lock");
     }
 
     @Override

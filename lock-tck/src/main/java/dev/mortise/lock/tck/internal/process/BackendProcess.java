@@ -105,7 +105,7 @@ public final class BackendProcess {
         }
     }
 
-    /** The kit's own names contain no space, and neither does any owner id. */
+    /** The TCK's own names contain no space, and neither does any owner id. */
     static String text(Claim claim) {
         return claim.name() + " " + claim.owner() + " " + claim.lease();
     }

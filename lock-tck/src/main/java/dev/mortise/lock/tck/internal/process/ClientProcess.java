@@ -38,7 +38,7 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A program that runs one client, so that the kit can pause and kill it. It executes commands from standard input, and
+ * A program that runs one client, so that the TCK can pause and kill it. It executes commands from standard input, and
  * exits when that closes, and thus with its parent. It logs each call to a file, unbuffered, before and after making
  * it, so that a kill loses nothing. {@link ClientLog} parses the file.
  *
@@ -86,7 +86,7 @@ public class ClientProcess {
         new ClientProcess(arguments).run();
     }
 
-    /** The kit's own tests override this to simulate a faulty client. */
+    /** The TCK's own tests override this to simulate a faulty client. */
     public boolean isHeld(Lease lease) {
         return lease.isHeld();
     }

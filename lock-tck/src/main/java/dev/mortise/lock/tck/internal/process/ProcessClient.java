@@ -11,7 +11,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** The kit's handle to a running {@link ClientProcess}: sends it commands and matches its responses. */
+/** The TCK's handle to a running {@link ClientProcess}: sends it commands and matches its responses. */
 final class ProcessClient {
     private final Process process;
     private final Path file;

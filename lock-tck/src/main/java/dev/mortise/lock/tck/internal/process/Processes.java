@@ -188,7 +188,7 @@ public final class Processes implements AutoCloseable {
     }
 
     /**
-     * Starts a process, with retries. The store accepted the kit's own clients, so a failure to connect may only mean
+     * Starts a process, with retries. The store accepted the TCK's own clients, so a failure to connect may only mean
      * that a cold JVM on a busy machine timed out. If the driver's own exception says so, the process exits at startup.
      *
      * @param launcher the words before {@code java} in the command
@@ -270,7 +270,7 @@ public final class Processes implements AutoCloseable {
             throw new LockStoreException(
                     text(words[1]),
                     "a client process could not connect: " + text(words[2]),
-                    "allow connections from four client processes in addition to the kit's own clients",
+                    "allow connections from four client processes in addition to the TCK's own clients",
                     /* mayHaveTakenEffect= */ false,
                     null);
         }

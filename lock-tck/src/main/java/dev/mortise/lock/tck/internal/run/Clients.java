@@ -22,7 +22,7 @@ import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
-/** The kit's backend instances for the store under test. They open on first use, and again after {@link #close}. */
+/** The TCK's backend instances for the store under test. They open on first use, and again after {@link #close}. */
 public final class Clients {
 
     private final List<List<LockBackend>> clients = new ArrayList<>();
@@ -63,7 +63,7 @@ public final class Clients {
         if (known == null) {
             known = deployment.inspect(() -> ofWorker(0).get(0)).guarantees();
             if (settings.alone()) {
-                // Later warnings would be about the faults that the kit injects.
+                // Later warnings would be about the faults that the TCK injects.
                 deployment.stopCollecting();
             }
             guarantees = known;

@@ -14,7 +14,7 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.stream.Stream;
 
-/** The base of the kit's wrappers. The combined release and acquire is not forwarded, so that a wrapper sees both. */
+/** The base of the TCK's wrappers. The combined release and acquire is not forwarded, so that a wrapper sees both. */
 public class ForwardingBackend implements LockBackend {
     private final LockBackend target;
 
@@ -22,7 +22,7 @@ public class ForwardingBackend implements LockBackend {
         this.target = target;
     }
 
-    /** Whether the backend under the kit's wrappers overrides this default method of the SPI. */
+    /** Whether the backend under the TCK's wrappers overrides this default method of the SPI. */
     public static boolean overrides(LockBackend backend, String method) {
         if (backend instanceof ForwardingBackend wrapper && overrides(wrapper.target, method)) {
             return true;

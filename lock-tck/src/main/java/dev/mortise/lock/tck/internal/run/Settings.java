@@ -14,11 +14,11 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The configuration of one run of the kit.
+ * The configuration of one run of the TCK.
  *
  * @param scenarios how many scenarios to generate
  * @param prefix the start of all lock names
- * @param alone whether the kit has the store to itself, and so may inject faults and use any name
+ * @param alone whether the TCK has the store to itself, and so may inject faults and use any name
  * @param asked the rules to check
  * @param longer how long to keep generating after the planned scenarios
  * @param replay the only script to play, or null
@@ -60,7 +60,7 @@ public record Settings(
                 asked);
     }
 
-    /** Returns the settings for a store that only the kit uses. */
+    /** Returns the settings for a store that only the TCK uses. */
     public static Settings dedicated(Clock clock, Delays delays, long seed, int scenarios, Set<Rule> asked) {
         return new Settings(
                 clock,

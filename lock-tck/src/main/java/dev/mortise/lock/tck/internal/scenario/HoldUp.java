@@ -10,7 +10,7 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A period in which the store blocks the requests for one name. The kit ends it, so that its end is exact and outlasts
+ * A period in which the store blocks the requests for one name. The TCK ends it, so that its end is exact and outlasts
  * the allowance for lag. Thread-safe.
  */
 final class HoldUp {

@@ -76,7 +76,7 @@ public final class Names {
 
     private Names() {}
 
-    /** An id as a client creates it, with a default label. Test setups recognize the kit's requests by "tck~". */
+    /** An id as a client creates it, with a default label. Test setups recognize the TCK's requests by "tck~". */
     public static String newOwner() {
         UUID random = UUID.randomUUID();
         ByteBuffer bytes = ByteBuffer.allocate(16)
@@ -86,7 +86,7 @@ public final class Names {
                 + Base64.getUrlEncoder().withoutPadding().encodeToString(bytes.array());
     }
 
-    /** Groups of names that must be different locks. If the kit has the store to itself, some lack the prefix. */
+    /** Groups of names that must be different locks. If the TCK has the store to itself, some lack the prefix. */
     static List<List<String>> similar(String prefix, boolean alone) {
         List<List<String>> all = new ArrayList<>();
         for (String[] ends : ENDS) {

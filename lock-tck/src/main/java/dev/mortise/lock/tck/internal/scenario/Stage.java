@@ -13,13 +13,13 @@ import java.util.TreeSet;
  * What the scenarios of a run may use.
  *
  * @param holder whether the backend implements {@code holder}, and must keep it current
- * @param alone whether the kit has the store to itself
+ * @param alone whether the TCK has the store to itself
  * @param longLeases the usual one first, and then the extreme ones
  * @param timeout the longest wait for what must eventually happen
  */
 public record Stage(
         boolean holder, boolean marks, boolean lists, boolean alone, List<Duration> longLeases, Duration timeout) {
-    /** The kit counts in nanoseconds, which overflow after 292 years. */
+    /** The TCK counts in nanoseconds, which overflow after 292 years. */
     private static final Duration LONGEST_TESTED = Duration.ofDays(100 * 365);
 
     /** The longest lease, and those that overflow an integer of 16 or 32 bits by just a little, in any unit. */

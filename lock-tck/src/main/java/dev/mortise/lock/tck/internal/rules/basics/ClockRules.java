@@ -142,7 +142,7 @@ public final class ClockRules {
         RemoteBackend[] clients = new RemoteBackend[2];
         try {
             Trial.inParallel(clients.length, i -> {
-                // The monotonic clock must stay real, because the kit compares its readings across processes.
+                // The monotonic clock must stay real, because the TCK compares its readings across processes.
                 List<String> launcher = shiftClocks
                         ? List.of(
                                 "env",

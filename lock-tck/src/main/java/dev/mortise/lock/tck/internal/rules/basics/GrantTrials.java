@@ -152,7 +152,7 @@ public final class GrantTrials {
         return 1;
     }
 
-    /** The scenarios use the shortest lease only if it is at least as long as the kit's own. */
+    /** The scenarios use the shortest lease only if it is at least as long as the TCK's own. */
     public static int shortestLease(Trial trial) throws InterruptedException {
         if (trial.guarantees()
                         .shortestLease()

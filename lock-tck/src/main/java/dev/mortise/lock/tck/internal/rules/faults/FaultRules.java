@@ -45,7 +45,7 @@ public final class FaultRules {
     /** How often an undeclared event is caused, at most, to observe that it breaks the guarantee. */
     private static final int TRIES = 3;
 
-    /** The events that the kit causes itself, without {@code Faults}. */
+    /** The events that the TCK causes itself, without {@code Faults}. */
     private static final Set<StoreEvent> CAUSED_BY_THE_KIT =
             EnumSet.of(StoreEvent.RELEASE_AND_EXPIRY, StoreEvent.CLIENT_CRASH);
 

@@ -71,7 +71,7 @@ public final class FaultRun {
     private long closing;
     private volatile long faultEnded;
 
-    /** A null {@code fault} stands for a client crash, which the kit causes without {@code Faults}. */
+    /** A null {@code fault} stands for a client crash, which the TCK causes without {@code Faults}. */
     FaultRun(Store store, Guarantees guarantees, Delays delays, @Nullable Fault fault, String prefix) {
         this.store = store;
         this.guarantees = guarantees;
