@@ -101,7 +101,8 @@ public final class RedlockLocks {
      * others cannot readmit them.
      *
      * <p>The caller must make sure that no holder still relies on a lock that these servers have lost, because such a
-     * lock can get a second holder. Tokens remain safe: the second holder's is larger.
+     * lock can get a second holder. The second holder's token is larger, unless a majority has lost its data and the
+     * clocks are behind the earlier token; see {@code docs/stores/redlock.md}.
      *
      * @param uri a {@code redlock://} URI, or {@code redlocks://} for TLS
      * @param options further options for the URI, such as {@code user} and {@code password}

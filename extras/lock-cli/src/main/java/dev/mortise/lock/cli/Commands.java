@@ -110,7 +110,10 @@ final class Commands {
                         "How long to keep the lock for processes that the command leaves running, before they are ended. Default 30s.",
                         "--linger"))
                 .addOption(value("LINE", "Run this line with the shell, in place of -- COMMAND.", "-c", "--command"))
-                .addOption(flag("Print errors only: no warnings, and nothing if the lock is held.", "-q", "--quiet"))
+                .addOption(flag(
+                        "Print errors, but nothing if the lock is held. Warn only of an empty MORTISE_STORE or an ambiguous --slot.",
+                        "-q",
+                        "--quiet"))
                 .addOption(value(
                         "DURATION",
                         "How long the lock outlasts a crashed holder. It is renewed while the command runs. Default 30s.",

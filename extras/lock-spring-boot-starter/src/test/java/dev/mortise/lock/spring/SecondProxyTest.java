@@ -55,6 +55,12 @@ class SecondProxyTest extends Applications {
         @Transactional
         public void untilDoneInTransaction() {}
 
+        @Locked(name = "account", untilDoneEvery = "1h")
+        @Transactional(propagation = Propagation.REQUIRES_NEW)
+        public void untilDoneInNewTransaction(Runnable body) {
+            body.run();
+        }
+
         @Locked(name = "event", key = "#id", onceFor = "1h")
         public void once(int id, Runnable body) {
             body.run();
@@ -144,6 +150,29 @@ class SecondProxyTest extends Applications {
         work.onceInNewTransaction(1, this::runUnderLock);
         work.onceInNewTransaction(1, this::runUnderLock);
         assertThat(runs).hasValue(1);
+    }
+
+    @Test
+    void aFailedJobInANewTransactionRollsBackAndIsRepeatedUntilItIsDone() {
+        List<Integer> results = new ArrayList<>();
+        Runnable body = () -> {
+            TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+                @Override
+                public void afterCompletion(int status) {
+                    results.add(status);
+                }
+            });
+            runUnderLock();
+            if (runs.get() == 1) {
+                fail();
+            }
+        };
+        assertThatThrownBy(() -> work.untilDoneInNewTransaction(body)).hasMessage("the method failed");
+        work.untilDoneInNewTransaction(body);
+        work.untilDoneInNewTransaction(body);
+        assertThat(results)
+                .containsExactly(
+                        TransactionSynchronization.STATUS_ROLLED_BACK, TransactionSynchronization.STATUS_COMMITTED);
     }
 
     @Test
