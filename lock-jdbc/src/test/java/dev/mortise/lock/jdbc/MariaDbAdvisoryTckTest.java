@@ -10,7 +10,7 @@ class MariaDbAdvisoryTckTest extends StoreTck {
     @Override
     protected Store store() throws IOException, SQLException {
         return TableStore.of(
-                "MariaDB, named locks",
+                "MariaDB, strategy advisory",
                 environment -> new MariaDbServer(environment),
                 (server, port) -> new MariaDbStore(server, port, "advisory"));
     }

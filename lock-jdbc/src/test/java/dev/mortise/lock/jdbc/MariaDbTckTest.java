@@ -9,7 +9,7 @@ class MariaDbTckTest extends StoreTck {
     @Override
     protected TableStore store() throws IOException, SQLException {
         return TableStore.of(
-                "MariaDB, rows",
+                "MariaDB, strategy table",
                 environment -> new MariaDbServer(environment),
                 (server, port) -> new MariaDbStore(server, port, "table"));
     }

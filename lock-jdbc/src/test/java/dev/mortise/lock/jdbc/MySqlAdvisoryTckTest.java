@@ -11,7 +11,7 @@ class MySqlAdvisoryTckTest extends StoreTck {
     @Override
     protected TableStore store() throws IOException, SQLException {
         return TableStore.of(
-                "MySQL, named locks",
+                "MySQL, strategy advisory",
                 environment -> MariaDbServer.mySql(environment),
                 (server, port) -> new MariaDbStore(server, port, "advisory"));
     }

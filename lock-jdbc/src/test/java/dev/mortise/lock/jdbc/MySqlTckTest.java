@@ -11,7 +11,7 @@ class MySqlTckTest extends StoreTck {
     @Override
     protected TableStore store() throws IOException, SQLException {
         return TableStore.of(
-                "MySQL, rows",
+                "MySQL, strategy table",
                 environment -> MariaDbServer.mySql(environment),
                 (server, port) -> new MariaDbStore(server, port, "table"));
     }

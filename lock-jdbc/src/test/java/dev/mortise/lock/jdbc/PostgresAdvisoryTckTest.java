@@ -10,7 +10,7 @@ class PostgresAdvisoryTckTest extends StoreTck {
     @Override
     protected Store store() throws IOException, SQLException {
         return TableStore.of(
-                "PostgreSQL, advisory locks",
+                "PostgreSQL, strategy advisory",
                 environment -> new PostgresServer(environment),
                 (server, port) -> new PostgresStore(server, port, "advisory"));
     }

@@ -9,7 +9,7 @@ class PostgresTckTest extends StoreTck {
     @Override
     protected TableStore store() throws IOException, SQLException {
         return TableStore.of(
-                "PostgreSQL, rows",
+                "PostgreSQL, strategy table",
                 environment -> new PostgresServer(environment),
                 (server, port) -> new PostgresStore(server, port, "table"));
     }
