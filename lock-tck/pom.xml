@@ -97,7 +97,7 @@
       </dependencies>
     </profile>
     <profile>
-      <!-- docs/kit.md has the command and the score. -->
+      <!-- docs/internals/kit.md has the command and the score. -->
       <id>mutation</id>
       <build>
         <plugins>

@@ -14,11 +14,11 @@ import java.util.Objects;
 import java.util.Optional;
 
 /**
- * A limit of {@code n} holders at a time. Immutable and thread-safe.
+ * A semaphore: it admits up to {@code n} holders at a time. Immutable and thread-safe.
  *
  * <p>A permit is an ordinary {@link Lease} of one of the locks {@code NAME#permit-0} to {@code NAME#permit-(n-1)}. Each
- * has its own sequence of tokens, so fence by {@link Lease#name()}. If clients disagree on {@code n}, the largest
- * applies.
+ * has its own sequence of tokens, so a resource must keep the largest token for each {@link Lease#name()}. If clients
+ * disagree on {@code n}, the largest applies.
  *
  * <p>A call first tries the permits, and leaves one free permit to the callers that wait. Those are served in order within
  * a client, and clients take turns; the waiter whose turn it is polls, at least every 250 ms. A waiter that dies

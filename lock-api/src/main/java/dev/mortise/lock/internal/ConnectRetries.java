@@ -10,7 +10,7 @@ import java.util.function.Supplier;
 public final class ConnectRetries {
     /**
      * How long retries may start. It counts from the first failure, because loading a driver can make the first attempt
-     * take longer than this. At the default call timeout, it allows one retry.
+     * take longer than this. If an attempt takes the whole default call timeout, it allows one retry.
      */
     private static final Duration WINDOW = Duration.ofSeconds(2);
 

@@ -67,7 +67,8 @@ class BlindSpotTest {
         try {
             LockTck run = new AuthorsRun();
             run.open();
-            assertThatThrownBy(run::rule_7_16_anyRequestCanBeCut).isInstanceOf(TestAbortedException.class);
+            assertThatThrownBy(run::rule_7_16_aLostOrLateRequestHarmsNoOtherOwner)
+                    .isInstanceOf(TestAbortedException.class);
             run.report();
 
             assertThat(output.toString(UTF_8)).containsOnlyOnce(WARNING);

@@ -76,9 +76,10 @@ final class CombiningBackend extends MongoBackend {
     private final AtomicInteger refusals = new AtomicInteger();
 
     /**
-     * Set by a transient failure, and cleared when an acquire starts with no other in progress, or by a permanent
-     * failure. While it is set, acquires are batched as early as releases. An acquire that is sent alone costs the
-     * server several times as much, so many of them would starve the batches of an overloaded server.
+     * Set by a transient failure or a failed batch. Cleared when an acquire starts with no other in progress, or when a
+     * call that was sent alone fails permanently. While it is set, acquires are batched as early as releases. An acquire
+     * that is sent alone costs the server several times as much, so many of them would starve the batches of an
+     * overloaded server.
      */
     private volatile boolean overloaded;
 

@@ -140,8 +140,9 @@ final class Verdicts {
 
     /**
      * Ends the waits that still hope to share the head's result, because the queue is now empty and no result will
-     * come. They report "held" only if the head had sent its request and did not fail. A cancelled head says nothing
-     * about the store, so a waiter whose read of the holder is still in flight first waits for that read.
+     * come. Unless their own read shows a holder, they report "held" only if the head had sent its request and did not
+     * fail. A cancelled head says nothing about the store, so a waiter whose read of the holder is still in flight first
+     * waits for that read.
      */
     void lastHeadLeft(String name, boolean wasSent, @Nullable Throwable failure) {
         doubts.forget(name);

@@ -38,9 +38,9 @@ public final class Waiters {
     private static final long STAGGER_NANOS = TimeUnit.MICROSECONDS.toNanos(100);
 
     /**
-     * How long a waiter waits for a notification before it sends another acquire request. It must poll, because a
-     * deleted key publishes nothing, and a dropped connection delivers nothing. Each poll costs a {@code PING} and the
-     * acquire, which at this interval is less than one request a second.
+     * The least time between the polls of a waiter that gets no notification. It doubles if the client has several
+     * waiters. A waiter must poll, because a deleted key publishes nothing, and a dropped connection delivers nothing.
+     * Each poll costs a {@code PING} and the acquire, which at this interval is less than one request a second.
      */
     public static final Duration POLL = Duration.ofMillis(2500);
 

@@ -82,7 +82,7 @@ public final class Marks {
             }
 
             @Override
-            public void end(int count, @Nullable StoreFailure noMajority) {
+            public void end(int responded, @Nullable StoreFailure noMajority) {
                 if (noMajority != null) {
                     result.completeExceptionally(noMajority);
                 } else {

@@ -46,11 +46,12 @@ public final class TokenSource {
     }
 
     /**
-     * Returns the first token to propose: the wall clock, unless known tokens are ahead of it. Known tokens advance
-     * with the ticker, so that a client with a slow clock keeps up with those that have fast ones, and needs one round.
+     * Returns the first token to propose: the wall clock's time, or an estimate of other clients' tokens if that is
+     * larger. The estimate is a token that a server has reported, plus the time since. A client with a slow clock thus
+     * keeps up with those that have fast ones, and needs one round.
      *
-     * <p>A token derived from accepted ones may be twice as far ahead of a server's clock as one from a wall clock.
-     * With the same limit for both, one server could accept what the others refuse.
+     * <p>A server refuses a token that is too far ahead of its clock. The estimate gets twice the wall clock's limit,
+     * because it builds on a token that one server may have only just accepted, and that the others would refuse.
      */
     Choice first() {
         long now = quorum.now() / 1000;

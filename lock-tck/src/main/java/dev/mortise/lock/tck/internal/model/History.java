@@ -83,7 +83,7 @@ public final class History {
         return sorted;
     }
 
-    /** Returns a history of the matching events and the faults, without exceptions and direct findings. */
+    /** Returns a history that has only the matching events and the faults. No recorded exception or violation is copied. */
     public History only(Predicate<Event> which) {
         History part = new History();
         events().stream().filter(e -> e.op() == Event.Op.FAULT || which.test(e)).forEach(part::add);

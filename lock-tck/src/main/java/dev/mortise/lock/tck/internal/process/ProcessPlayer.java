@@ -38,7 +38,7 @@ final class ProcessPlayer {
     private static final int LAST_ATTEMPTS = 1_000;
 
     /** A process's log for this schedule, starting at byte {@code from}. */
-    private record Part(ProcessClient member, int client, long from) {}
+    private record Part(ProcessClient jvm, int client, long from) {}
 
     private final History history = new History();
     private final List<Part> parts = new ArrayList<>();
@@ -74,7 +74,7 @@ final class ProcessPlayer {
         processes.startAll();
         for (int i = 0; i < Scenario.CLIENTS; i++) {
             parts.add(new Part(
-                    processes.member(i), i, Files.size(processes.member(i).file())));
+                    processes.jvmOf(i), i, Files.size(processes.jvmOf(i).file())));
         }
         boolean kills = scenario.steps().stream().anyMatch(s -> s.kind() == Step.Kind.KILL);
         if (kills) {
@@ -90,7 +90,7 @@ final class ProcessPlayer {
         }
         finish();
         for (Part part : parts) {
-            log(part).addToHistory(stops.getOrDefault(part.member, List.of()), killed.get(part.member));
+            log(part).addToHistory(stops.getOrDefault(part.jvm, List.of()), killed.get(part.jvm));
         }
         return history;
     }
@@ -124,9 +124,9 @@ final class ProcessPlayer {
 
     /** Sends a command, and waits at most a tenth of the lease for it to finish. */
     private void begin(int client, String what) throws IOException, InterruptedException {
-        ProcessClient member = processes.member(client);
-        CompletableFuture<String> response = member.sendCommand(what);
-        if (!member.isStopped()) {
+        ProcessClient jvm = processes.jvmOf(client);
+        CompletableFuture<String> response = jvm.sendCommand(what);
+        if (!jvm.isStopped()) {
             response(response, lease.toNanos() / 10);
         }
     }
@@ -147,11 +147,11 @@ final class ProcessPlayer {
             return;
         }
         for (int i = 1; i <= Scenario.CLIENTS; i++) {
-            ProcessClient member = processes.member((heir + i) % Scenario.CLIENTS);
-            if (member.isStopped()) {
+            ProcessClient jvm = processes.jvmOf((heir + i) % Scenario.CLIENTS);
+            if (jvm.isStopped()) {
                 continue;
             }
-            String response = response(member.sendCommand("detach " + name), lease.toNanos());
+            String response = response(jvm.sendCommand("detach " + name), lease.toNanos());
             if (response != null && !response.isEmpty()) {
                 String[] words = response.split(" ", 2);
                 begin(heir, "adopt " + processes.reserveAttempts(1) + " " + name + " " + words[0] + " " + words[1]);
@@ -169,7 +169,7 @@ final class ProcessPlayer {
         long soonest = Long.MAX_VALUE;
         boolean all = !faults.isDone();
         for (Part part : parts) {
-            if (all || part.member.isStopped() || killed.containsKey(part.member)) {
+            if (all || part.jvm.isStopped() || killed.containsKey(part.jvm)) {
                 for (long deadline : log(part).deadlines().values()) {
                     long length = lease.toNanos();
                     long since = deadline - length + Event.margin(length);
@@ -187,22 +187,22 @@ final class ProcessPlayer {
     }
 
     private void stop(int client, long nanos) {
-        ProcessClient member = processes.member(client);
-        if (member.isStopped()) {
+        ProcessClient jvm = processes.jvmOf(client);
+        if (jvm.isStopped()) {
             return;
         }
         long from = System.nanoTime();
-        member.setStopped(true);
-        List<Span> spans = stops.computeIfAbsent(member, m -> new ArrayList<>());
+        jvm.setStopped(true);
+        List<Span> spans = stops.computeIfAbsent(jvm, m -> new ArrayList<>());
         try {
-            member.signal("STOP");
+            jvm.signal("STOP");
         } finally {
             // Schedule the resume even after an interrupt, or the process would stay paused.
             Clock.MACHINE.at(from + nanos, () -> {
                 try {
-                    synchronized (member) {
-                        if (member.isStopped()) {
-                            resume(member, client, from, spans);
+                    synchronized (jvm) {
+                        if (jvm.isStopped()) {
+                            resume(jvm, client, from, spans);
                         }
                     }
                 } catch (IllegalStateException e) {
@@ -212,24 +212,24 @@ final class ProcessPlayer {
         }
     }
 
-    private void resume(ProcessClient member, int client, long from, List<Span> spans) {
+    private void resume(ProcessClient jvm, int client, long from, List<Span> spans) {
         long until = System.nanoTime();
-        member.signal("CONT");
+        jvm.signal("CONT");
         synchronized (spans) {
             spans.add(new Span(from, until));
         }
         history.add(Event.of(client, -1, "", Op.STOP, Outcome.DONE, from, until));
-        member.setStopped(false);
+        jvm.setStopped(false);
     }
 
     private void kill(int client) throws IOException, InterruptedException {
-        ProcessClient member = processes.member(client);
-        synchronized (member) {
-            member.setStopped(false);
+        ProcessClient jvm = processes.jvmOf(client);
+        synchronized (jvm) {
+            jvm.setStopped(false);
             long from = System.nanoTime();
-            member.end();
+            jvm.end();
             long until = System.nanoTime();
-            killed.put(member, new Span(from, until));
+            killed.put(jvm, new Span(from, until));
             history.add(Event.of(client, -1, "", Op.KILL, Outcome.DONE, from, until));
         }
         ProcessClient other = processes.replace(client);
@@ -286,8 +286,8 @@ final class ProcessPlayer {
         } catch (ExecutionException e) {
             throw new IllegalStateException("injecting or ending a store fault failed", e);
         } finally {
-            for (ProcessClient member : stops.keySet()) {
-                while (member.isStopped()) {
+            for (ProcessClient jvm : stops.keySet()) {
+                while (jvm.isStopped()) {
                     TimeUnit.MILLISECONDS.sleep(1);
                 }
             }
@@ -304,7 +304,7 @@ final class ProcessPlayer {
         }
         List<CompletableFuture<String>> ends = new ArrayList<>();
         for (int i = 0; i < Scenario.CLIENTS; i++) {
-            ends.add(processes.member(i).sendCommand("finish"));
+            ends.add(processes.jvmOf(i).sendCommand("finish"));
         }
         long limit = patience + 2 * callTimeout + longest.toNanos();
         long until = System.nanoTime() + limit;
@@ -321,7 +321,7 @@ final class ProcessPlayer {
         checkEachLockIsGranted();
         // Release the final leases.
         for (int i = 0; i < Scenario.CLIENTS; i++) {
-            if (response(processes.member(i).sendCommand("finish"), limit) == null) {
+            if (response(processes.jvmOf(i).sendCommand("finish"), limit) == null) {
                 kill(i);
             }
         }
@@ -336,7 +336,7 @@ final class ProcessPlayer {
             last.put(
                     name,
                     processes
-                            .member(client++ % Scenario.CLIENTS)
+                            .jvmOf(client++ % Scenario.CLIENTS)
                             .sendCommand("last " + attempt + " " + prefix + (char) ('a' + name) + " " + wait));
         }
         for (Map.Entry<Integer, CompletableFuture<String>> each : last.entrySet()) {
@@ -357,6 +357,6 @@ final class ProcessPlayer {
     }
 
     private ClientLog log(Part part) throws IOException {
-        return new ClientLog(part.member.file(), part.from, part.client, lease, history);
+        return new ClientLog(part.jvm.file(), part.from, part.client, lease, history);
     }
 }

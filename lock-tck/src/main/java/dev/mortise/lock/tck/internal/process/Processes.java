@@ -41,7 +41,7 @@ public final class Processes implements AutoCloseable {
     private final Path folder;
     private final AtomicInteger attempts = new AtomicInteger();
     private final AtomicInteger files = new AtomicInteger();
-    private final @Nullable ProcessClient[] members = new ProcessClient[Scenario.CLIENTS];
+    private final @Nullable ProcessClient[] jvms = new ProcessClient[Scenario.CLIENTS];
     private @Nullable CompletableFuture<ProcessClient> spare;
     private volatile boolean closed;
     private CompletableFuture<Void> archiving = CompletableFuture.completedFuture(null);
@@ -108,15 +108,15 @@ public final class Processes implements AutoCloseable {
      */
     void startAll() throws IOException, InterruptedException {
         List<CompletableFuture<ProcessClient>> starting = new ArrayList<>();
-        for (int i = 0; i < members.length; i++) {
-            ProcessClient member = members[i];
+        for (int i = 0; i < jvms.length; i++) {
+            ProcessClient jvm = jvms[i];
             starting.add(
-                    member != null && member.process().isAlive()
-                            ? CompletableFuture.completedFuture(member)
+                    jvm != null && jvm.process().isAlive()
+                            ? CompletableFuture.completedFuture(jvm)
                             : startInBackground());
         }
-        for (int i = 0; i < members.length; i++) {
-            members[i] = await(starting.get(i));
+        for (int i = 0; i < jvms.length; i++) {
+            jvms[i] = await(starting.get(i));
         }
     }
 
@@ -132,9 +132,9 @@ public final class Processes implements AutoCloseable {
 
     /** Replaces a killed client. */
     ProcessClient replace(int client) throws IOException, InterruptedException {
-        started.remove(member(client).process());
+        started.remove(jvmOf(client).process());
         ProcessClient next = await(spare != null ? spare : startInBackground());
-        members[client] = next;
+        jvms[client] = next;
         spare = startInBackground();
         return next;
     }
@@ -237,14 +237,12 @@ public final class Processes implements AutoCloseable {
         long before = System.nanoTime();
         Process process = builder.start();
         started.add(process);
-        ProcessClient member = new ProcessClient(process, file, errors);
+        ProcessClient jvm = new ProcessClient(process, file, errors);
         StringBuilder where = new StringBuilder(line(store.uri().orElseThrow()));
         store.options().forEach((option, value) -> where.append(line(option + "=" + value)));
         try {
-            member.process()
-                    .getOutputStream()
-                    .write(where.append('\n').toString().getBytes(StandardCharsets.UTF_8));
-            member.process().getOutputStream().flush();
+            jvm.process().getOutputStream().write(where.append('\n').toString().getBytes(StandardCharsets.UTF_8));
+            jvm.process().getOutputStream().flush();
         } catch (IOException e) {
             // The process has already exited, which is reported below.
         }
@@ -279,8 +277,8 @@ public final class Processes implements AutoCloseable {
             process.destroyForcibly();
             throw new NoCommonClock();
         }
-        Threads.start("lock-tck-answers", () -> member.readResponses(out));
-        return member;
+        Threads.start("lock-tck-answers", () -> jvm.readResponses(out));
+        return jvm;
     }
 
     private static String ended(Process process) {
@@ -300,12 +298,12 @@ public final class Processes implements AutoCloseable {
         return Base64.getEncoder().encodeToString(text.getBytes(StandardCharsets.UTF_8)) + "\n";
     }
 
-    ProcessClient member(int client) {
-        ProcessClient member = members[client];
-        if (member == null) {
+    ProcessClient jvmOf(int client) {
+        ProcessClient jvm = jvms[client];
+        if (jvm == null) {
             throw new IllegalStateException("client " + client + " has no process");
         }
-        return member;
+        return jvm;
     }
 
     @Override

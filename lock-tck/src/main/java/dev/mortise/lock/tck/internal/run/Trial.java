@@ -258,7 +258,6 @@ public final class Trial implements AutoCloseable {
                 + settings.delays().shortLease().toNanos();
     }
 
-    /** Whether the holder's deadline has passed. */
     public static boolean overdue(Grant grant) {
         long leaseNanos = grant.lease().toNanos();
         return System.nanoTime() - grant.since() >= leaseNanos - Event.margin(leaseNanos);

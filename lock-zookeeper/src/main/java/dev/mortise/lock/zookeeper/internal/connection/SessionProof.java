@@ -120,8 +120,8 @@ public final class SessionProof {
     }
 
     /**
-     * Records a lease, and returns its start: no later than {@code sent}, and early enough for the lease to end by the proved
-     * end.
+     * Records a lease, and returns the time from which it counts. That is {@code sent}, or earlier if the lease would
+     * otherwise outlast the time for which the session is known to live.
      */
     public synchronized long recordLeaseStart(long sent, long length) {
         long since = Nanos.earlier(sent, Nanos.earlier(end, resumedEnd.orElse(end)) - length);
