@@ -50,7 +50,16 @@ import org.junit.jupiter.params.provider.MethodSource;
 class MixedReleaseTest {
     /** Oldest first. */
     private static final List<String> RELEASES = List.of(
-            "b0ef2bb", "da8d26c", "92c31e61", "76353c7f", "2d92a6c0", "21f916d5", "ebfc7d0b", "5113e53a", "bd01a0ae");
+            "b0ef2bb",
+            "da8d26c",
+            "92c31e61",
+            "76353c7f",
+            "2d92a6c0",
+            "21f916d5",
+            "ebfc7d0b",
+            "5113e53a",
+            "bd01a0ae",
+            "6ae288a5");
 
     enum Kind {
         SQLITE,

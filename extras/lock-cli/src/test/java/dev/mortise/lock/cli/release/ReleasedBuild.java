@@ -5,10 +5,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 
-/**
- * A release, built from git history, and {@link Application} compiled against it. Up to 1.3.0, {@code lock-cli} is in the
- * root.
- */
+/** A release, built from git history, and {@link Application} compiled against it. */
 final class ReleasedBuild {
     private static final Path CHECKOUT = Path.of("../..").toAbsolutePath().normalize();
 
@@ -36,7 +33,7 @@ final class ReleasedBuild {
                 "-B",
                 "-ntp",
                 "-pl",
-                "lock-cli",
+                ":lock-cli",
                 "-am",
                 "-Dmortise.quick",
                 "package");
@@ -63,7 +60,9 @@ final class ReleasedBuild {
     }
 
     String releasedClassPath() {
-        return withApplication(folder.resolve("lock-cli/target/quick/mortise/lib") + "/*");
+        // Up to 1.3.0, lock-cli is in the root.
+        Path parent = Files.isDirectory(folder.resolve("extras")) ? folder.resolve("extras") : folder;
+        return withApplication(parent.resolve("lock-cli/target/quick/mortise/lib") + "/*");
     }
 
     /** The same application binary over the current build, as after an upgrade without recompilation. */
