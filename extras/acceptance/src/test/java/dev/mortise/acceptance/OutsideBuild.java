@@ -7,6 +7,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -43,12 +44,20 @@ final class OutsideBuild {
     }
 
     /** Builds a web application of one class, with the starter and further dependencies, each {@code GROUP:ARTIFACT[:VERSION]}. */
-    synchronized Path fatJar(
-            String boot, String mainClass, String source, List<String> dependencies, String... mavenOptions)
+    Path fatJar(String boot, String mainClass, String source, List<String> dependencies, String... mavenOptions)
+            throws Exception {
+        return fatJar(boot, Map.of("java/" + mainClass + ".java", source), dependencies, mavenOptions);
+    }
+
+    /** The same from several files, given as their texts by their paths below {@code src/main}. */
+    synchronized Path fatJar(String boot, Map<String, String> files, List<String> dependencies, String... mavenOptions)
             throws Exception {
         Path project = Files.createTempDirectory(folder, boot);
-        Files.writeString(
-                Files.createDirectories(project.resolve("src/main/java")).resolve(mainClass + ".java"), source);
+        for (Map.Entry<String, String> file : files.entrySet()) {
+            Path path = project.resolve("src/main").resolve(file.getKey());
+            Files.createDirectories(path.getParent());
+            Files.writeString(path, file.getValue());
+        }
         Files.writeString(
                 project.resolve("pom.xml"),
                 Files.readString(Path.of("src/test/resources/outside-pom.xml"))

@@ -1,5 +1,8 @@
 package dev.mortise.lock.jdbc;
 
+import static org.awaitility.Awaitility.await;
+
+import dev.mortise.lock.Certificates;
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import java.io.IOException;
@@ -240,6 +243,15 @@ public final class PostgresServer extends ManagedServer {
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
+    }
+
+    /** Offers TLS with the certificate of this name, and trusts the clients of its authority. */
+    public void enableTls(Certificates certificates, String name) throws IOException {
+        write("server.crt", Files.readString(certificates.pem(name)));
+        write("server.key", Files.readString(certificates.key(name)));
+        write("ca.crt", Files.readString(certificates.pem("ca")));
+        sql("ALTER SYSTEM SET ssl_ca_file = 'ca.crt'", "ALTER SYSTEM SET ssl = on", "SELECT pg_reload_conf()");
+        await().until(() -> "on".equals(text("SHOW ssl")));
     }
 
     /** Promotes this standby to a primary. */

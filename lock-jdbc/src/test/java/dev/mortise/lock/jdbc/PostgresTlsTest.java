@@ -5,9 +5,10 @@ import static dev.mortise.lock.jdbc.TestStore.claim;
 import static dev.mortise.lock.jdbc.TestStore.granted;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
-import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Certificates;
+import dev.mortise.lock.ChildLoader;
+import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
@@ -31,6 +32,7 @@ import org.assertj.core.api.AbstractStringAssert;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.ThrowingConsumer;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -60,9 +62,6 @@ class PostgresTlsTest {
 
     private static PostgresServer server(String name) throws IOException {
         PostgresServer made = new PostgresServer("password_encryption=scram-sha-256");
-        made.write("server.crt", Files.readString(certificates.pem(name)));
-        made.write("server.key", Files.readString(certificates.key(name)));
-        made.write("ca.crt", Files.readString(certificates.pem("ca")));
         made.write(
                 "pg_hba.conf",
                 "host all test 127.0.0.1/32 trust\n"
@@ -76,11 +75,8 @@ class PostgresTlsTest {
                 "CREATE ROLE secretuser LOGIN PASSWORD 'only-for-tests'",
                 "CREATE ROLE strict LOGIN PASSWORD 'only-for-tests'",
                 "CREATE SCHEMA locks",
-                "GRANT USAGE, CREATE ON SCHEMA locks TO client, secretuser, strict",
-                "ALTER SYSTEM SET ssl_ca_file = 'ca.crt'",
-                "ALTER SYSTEM SET ssl = on",
-                "SELECT pg_reload_conf()");
-        await().until(() -> "on".equals(made.text("SHOW ssl")));
+                "GRANT USAGE, CREATE ON SCHEMA locks TO client, secretuser, strict");
+        made.enableTls(certificates, name);
         try (PostgresStore store = new PostgresStore(made)) {
             // Create the table that all roles share.
             store.opened(new PostgresProvider()
@@ -98,6 +94,31 @@ class PostgresTlsTest {
     static void stop() {
         server.close();
         misnamed.close();
+    }
+
+    /** Takes a lock at the URL. */
+    static final class Application implements ThrowingConsumer<String> {
+        @Override
+        public void accept(String url) throws InterruptedException {
+            try (LockClient locks = ChildLoader.onCommonPool(() -> LockClient.connect(url))) {
+                assertThat(locks.lock("packaged").acquire().release()).isTrue();
+            }
+        }
+    }
+
+    /** The driver reads the certificate through the context class loader of the thread that connects. */
+    @ParameterizedTest
+    @ValueSource(strings = {"advisory", "table"})
+    void aPackagedApplicationCanHaveTheCertificateAmongItsResources(String strategy, @TempDir Path resources)
+            throws Throwable {
+        Files.copy(certificates.pem("server"), resources.resolve("db.crt"));
+        try (ChildLoader packaged = new ChildLoader(resources)) {
+            packaged.run(
+                    Application.class,
+                    server.url() + "?user=test&schema=locks&call-timeout=10s&lease=60s&strategy=" + strategy
+                            + "&sslmode=require&sslfactory=org.postgresql.ssl.SingleCertValidatingFactory"
+                            + "&sslfactoryarg=classpath:db.crt");
+        }
     }
 
     private static LockBackend open(PostgresServer server, String strategy, String host, String query, String... more) {
