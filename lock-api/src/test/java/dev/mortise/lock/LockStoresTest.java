@@ -310,6 +310,50 @@ class LockStoresTest {
         }
     }
 
+    @ParameterizedTest
+    @CsvSource({"consensus://a,consensus://b", "consensus://b,consensus://a"})
+    void warnsOnceIfOnlyTheOrderDecides(String first, String second) {
+        try (LogLines log = new LogLines();
+                LockStores stores = of("best-effort://cache", first, second, "consensus://third")) {
+            assertThat(stores.at(Stakes.LOW)).hasToString("locks in best-effort://cache");
+            assertThat(log.containing("listed before")).isEmpty();
+            for (Stakes stakes : List.of(Stakes.HIGH, Stakes.HIGH, Stakes.MEDIUM)) {
+                assertThat(stores.at(stakes)).hasToString("locks in " + first);
+            }
+            assertThat(log.containing("listed before"))
+                    .singleElement()
+                    .asString()
+                    .contains("WARNING stakes HIGH select " + first, "before " + second, "same order");
+        }
+    }
+
+    @Test
+    void aStoreThatIsListedTwiceIsNoTie() {
+        try (LogLines log = new LogLines();
+                LockStores stores = of("consensus://a", "consensus://a")) {
+            assertThat(stores.at(Stakes.HIGH)).hasToString("locks in consensus://a");
+            assertThat(log.containing("listed before")).isEmpty();
+        }
+    }
+
+    @Test
+    void anEqualStoreWithoutHandoverIsATieOnlyForPlainLocks() {
+        LockBackend plain = ChangedBackend.declaring(new InMemoryBackend(), features -> features);
+        LockBackend handing =
+                ChangedBackend.declaring(new InMemoryBackend(), features -> features.outlivesClient(true));
+        LockClient with = LockClient.builder(ChangedBackend.of(handing, "toString", unused -> "handing"))
+                .build();
+        LockClient without = LockClient.builder(ChangedBackend.of(plain, "toString", unused -> "plain"))
+                .build();
+        try (LogLines log = new LogLines();
+                LockStores stores = LockStores.of(with, without)) {
+            assertThat(stores.withHandover(Stakes.LOW)).isSameAs(with);
+            assertThat(log.containing("listed before")).isEmpty();
+            assertThat(stores.at(Stakes.LOW)).isSameAs(with);
+            assertThat(log.containing("listed before")).hasSize(1);
+        }
+    }
+
     @Test
     void warnsOnceOfALocalStoreBesideASharedOne() {
         LockBackend shared = ChangedBackend.of(new InMemoryBackend(), "toString", unused -> "jdbc:h2:tcp://db/locks");
@@ -326,6 +370,9 @@ class LockStoresTest {
                     .singleElement()
                     .asString()
                     .contains("jdbc:sqlite:locks.db");
+            assertThat(log.containing("select locks in jdbc:sqlite"))
+                    .as("no second warning, of their order")
+                    .hasSize(1);
         }
     }
 }
