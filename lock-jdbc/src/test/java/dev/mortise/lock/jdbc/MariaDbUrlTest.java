@@ -42,6 +42,26 @@ class MariaDbUrlTest extends EachKindSuite {
         assertThat(store.client().holder("a").orElseThrow().token()).isEqualTo(grant.token());
     }
 
+    /** No client could verify the test's server, so the grant shows that the driver ignores the option. */
+    @Test
+    void theIgnoredTlsOptionOfHostingProvidersIsWarnedAbout() {
+        for (String query : List.of("?ssl-mode=VERIFY_IDENTITY", "?SSL-MODE=VERIFY_IDENTITY")) {
+            try (Warnings warnings = new Warnings()) {
+                LockBackend client = open(url() + query + "&unheardOf=1", Map.of());
+                assertThat(client.release(granted(client, claim("a")).claim())).isTrue();
+                assertThat(warnings.containing("may be unencrypted or unverified"))
+                        .singleElement()
+                        .asString()
+                        .containsIgnoringCase("'ssl-mode'")
+                        .contains("write sslMode");
+                assertThat(warnings.containing("unheardOf"))
+                        .singleElement()
+                        .asString()
+                        .endsWith("it is passed on");
+            }
+        }
+    }
+
     @Test
     void severalHostsAreRefused() {
         for (String more : List.of("127.0.0.1,", "127.0.0.1:1,", "[::1]:1,")) {
