@@ -116,8 +116,11 @@ public final class Job {
     }
 
     /**
-     * As {@link #atMostOnce}, but a run makes callers skip the job for {@code interval} from its start. For a job on a
-     * timer, choose an interval that is shorter than the timer's period.
+     * As {@link #atMostOnce}, but a run makes callers skip the job for {@code interval} from its start.
+     *
+     * <p>For timers that share no schedule, choose an interval that is a little shorter than their period. For a cron
+     * schedule, choose about half of the shortest gap between two runs, such as 12 hours for a daily job. With a longer
+     * interval, a late start or the beginning of daylight saving time can make all callers skip the next run.
      */
     public <E extends Exception> Outcome atMostEvery(Duration interval, Duration patience, LockBody<E> body)
             throws E, InterruptedException {

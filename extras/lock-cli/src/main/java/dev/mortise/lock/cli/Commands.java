@@ -30,7 +30,7 @@ final class Commands {
             Examples:
               mortise run deploy --store redis://cache -- ./deploy.sh
               mortise run backup --wait 5m -- ./backup.sh
-              mortise run report --once-per 55m -q --done-exit-code 0 -- ./report.sh
+              mortise run report --once-per 30m -q --done-exit-code 0 -- ./report.sh
               mortise list --json""".replace("\n", "%n");
 
     private Commands() {}
@@ -83,7 +83,7 @@ final class Commands {
                         "--slot"))
                 .addOption(value(
                         "DURATION",
-                        "After this run starts, skip later ones for this long. Choose less than the period of the timer: 55m for an hourly job.",
+                        "After this run starts, skip later ones for this long. With cron, choose about half of the shortest gap between two runs: 30m for an hourly job, 12h for a daily one.",
                         "--once-per"))
                 .addOption(flag(
                         "With --slot or --once-per: count a run only if it exits with 0. Servers that --wait take over one that fails.",

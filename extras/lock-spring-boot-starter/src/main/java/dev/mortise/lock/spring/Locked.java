@@ -57,9 +57,12 @@ public @interface Locked {
     IfBusy ifBusy() default IfBusy.THROW;
 
     /**
-     * Skips the call if one was started less than this long ago, by any instance, or is still running. For
-     * {@code @Scheduled} methods: choose less than the schedule's period. See {@link
-     * dev.mortise.lock.Job#atMostEvery}. It implies {@link IfBusy#SKIP}, and takes no patience.
+     * Skips the call if one was started less than this long ago, by any instance, or is still running. It implies {@link
+     * IfBusy#SKIP}, and takes no patience.
+     *
+     * <p>For {@code @Scheduled} with a fixed rate or delay, choose a little less than the period. With {@code cron},
+     * choose about half of the shortest gap between two runs, such as {@code 12h} for a daily job. {@link
+     * dev.mortise.lock.Job#atMostEvery} gives the reason.
      */
     String atMostEvery() default "";
 

@@ -15,7 +15,7 @@ import org.springframework.scheduling.annotation.Scheduled;
 class ReadmeTest extends Fixture {
     static class Reports {
         @Scheduled(cron = "0 0 * * * *")
-        @Locked(name = "report", atMostEvery = "55m")
+        @Locked(name = "report", atMostEvery = "30m")
         public void writeReport() {
             System.out.println("writing the report");
         }

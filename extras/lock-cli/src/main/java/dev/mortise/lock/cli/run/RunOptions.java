@@ -146,7 +146,7 @@ public final class RunOptions {
         }
         Duration least = interval == null ? Duration.ZERO : ONCE_PER.parse(interval);
         if (interval != null && least.isZero()) {
-            throw new Failure(Failure.USAGE, "--once-per must be longer than 0, such as 55m");
+            throw new Failure(Failure.USAGE, "--once-per must be longer than 0, such as 30m");
         }
         if (untilDone && patience == null) {
             throw new Failure(
