@@ -45,6 +45,16 @@ class SharedJobNameTest extends Fixture {
         public void copy() {}
     }
 
+    static class ThreeJobs extends Copy {
+        @Hourly
+        @Locked(name = "report", atMostEvery = "30m")
+        public void send() {}
+
+        @Hourly
+        @Locked(name = "report", atMostEvery = "30m")
+        public void archive() {}
+    }
+
     static class OtherName {
         @Scheduled(cron = HOURLY)
         @Locked(name = "clean-up", atMostEvery = "30m")
@@ -96,7 +106,23 @@ class SharedJobNameTest extends Fixture {
     }
 
     @Test
-    void oneMethodInTwoBeansIsOneJob() {
-        assertThat(warningsBesideTheReport(InheritedReport.class)).isEmpty();
+    void anInheritedMethodIsASecondJob() {
+        assertThat(warningsBesideTheReport(InheritedReport.class))
+                .singleElement()
+                .asString()
+                .contains("'report'", "'other'");
+    }
+
+    @Test
+    void oneClassUnderTwoBeanNamesIsOneJob() {
+        assertThat(warningsBesideTheReport(Report.class)).isEmpty();
+    }
+
+    @Test
+    void eachFurtherMethodOfOneBeanIsWarnedAboutOnce() {
+        application()
+                .withBean(ThreeJobs.class)
+                .run(context -> context.getBean(ThreeJobs.class).copy());
+        assertThat(log.containing("has the same name as")).hasSize(2);
     }
 }

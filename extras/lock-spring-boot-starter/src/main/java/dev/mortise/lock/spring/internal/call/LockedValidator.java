@@ -73,10 +73,12 @@ public final class LockedValidator implements BeanPostProcessor, SmartInitializi
     public void afterSingletonsInstantiated() {
         Set<String> names = new LinkedHashSet<>(List.of(beans.getSingletonNames()));
         names.addAll(List.of(beans.getBeanDefinitionNames()));
+        ScheduledJobs jobs = new ScheduledJobs();
         for (String name : names) {
             Object bean = beans.getSingleton(name);
-            Class<?> type = bean != null ? AopProxyUtils.ultimateTargetClass(bean) : typeOf(name);
-            for (LockedMethod locked : methods.in(ClassUtils.getUserClass(type))) {
+            Class<?> type =
+                    ClassUtils.getUserClass(bean != null ? AopProxyUtils.ultimateTargetClass(bean) : typeOf(name));
+            for (LockedMethod locked : methods.in(type)) {
                 if (bean != null && Mocks.isMock(bean)) {
                     break;
                 }
@@ -84,6 +86,7 @@ public final class LockedValidator implements BeanPostProcessor, SmartInitializi
                     requireProxy(locked, bean, name);
                 }
                 beans.getBean(Stores.class).clientOf(locked);
+                jobs.add(name, type, locked);
                 if (locked.isFenced()) {
                     beans.getBean(Fences.class).prepareAtStartUp(locked);
                 }
