@@ -1,4 +1,4 @@
-/** Locks in MongoDB, and the model for authors of backends. Only the class that combines calls uses internal API. */
+/** Locks in MongoDB. Internal API serves only to combine calls and to create threads. */
 @NullMarked
 package dev.mortise.lock.mongodb;
 

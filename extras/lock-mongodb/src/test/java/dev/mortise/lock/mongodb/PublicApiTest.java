@@ -18,7 +18,10 @@ class PublicApiTest {
         PublicApi.assertReviewed(MongoProvider.class);
     }
 
-    /** Imports also reveal constants, which the compiler inlines. Authors can leave out the one exception. */
+    /**
+     * Imports also reveal constants, which the compiler inlines. The exceptions are no part of the protocol: the batching
+     * of calls, and the creation of threads.
+     */
     @Test
     void usesNoInternalPackageOfMortiseOrTheDriver() throws IOException {
         try (Stream<Path> files =
@@ -28,7 +31,7 @@ class PublicApiTest {
                     .toList();
             assertThat(all).anyMatch(file -> file.endsWith("MongoBackend.class"));
             for (Path file : all) {
-                assertThat(Files.readString(file, ISO_8859_1))
+                assertThat(Files.readString(file, ISO_8859_1).replaceAll("lock.internal.Threads\\b", ""))
                         .as("%s", file)
                         .doesNotContain("/internal/", ".internal.");
             }
