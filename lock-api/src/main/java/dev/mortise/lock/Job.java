@@ -119,8 +119,8 @@ public final class Job {
      * As {@link #atMostOnce}, but a run makes callers skip the job for {@code interval} from its start.
      *
      * <p>For timers that share no schedule, choose an interval that is a little shorter than their period. For a cron
-     * schedule, choose about half of the shortest gap between two runs, such as 12 hours for a daily job. With a longer
-     * interval, a late start or the beginning of daylight saving time can make all callers skip the next run.
+     * schedule, choose about half of the shortest gap between two runs, such as 12 hours for a daily job. If the interval
+     * is close to the gap, all callers can skip the run after a late one, or on the day when daylight saving time begins.
      */
     public <E extends Exception> Outcome atMostEvery(Duration interval, Duration patience, LockBody<E> body)
             throws E, InterruptedException {

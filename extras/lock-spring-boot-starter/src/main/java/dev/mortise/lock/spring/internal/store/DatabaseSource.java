@@ -56,7 +56,7 @@ final class DatabaseSource implements StoreSource {
             return shared;
         }
         try {
-            // A new thread has no tenant, so a routing DataSource shows its default target.
+            // A routing DataSource shows a new thread its default target, unless the tenant is inheritable.
             DataSource pool = CompletableFuture.supplyAsync(
                             () -> derivePool(owned),
                             task -> Threads.factory("mortise-connect")
