@@ -40,6 +40,7 @@ jobs:
           - extras/lock-mongodb
           - extras/lock-cli
           - extras/lock-bench
+          - examples/backend
           - examples/programs
           - examples/existing-lock
           - examples/spring-boot

@@ -124,7 +124,7 @@ class PackagesTest {
                     .toList();
             assertThat(jars)
                     .allMatch(jar -> jar.startsWith("lock-"))
-                    .noneMatch(jar -> jar.matches(".*(tests|bench|hazelcast).*"));
+                    .noneMatch(jar -> jar.matches(".*(tests|bench|hazelcast|sample).*"));
             for (String module : List.of(
                     "api",
                     "tck",

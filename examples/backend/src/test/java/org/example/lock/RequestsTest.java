@@ -1,0 +1,55 @@
+package org.example.lock;
+
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import com.zaxxer.hikari.HikariDataSource;
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LockStoreException;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Test;
+
+/** What the TCK cannot see: the server's error responses, and the backend's threads. */
+class RequestsTest {
+    @Test
+    void aDuplicateKeyMeansHeld() throws Exception {
+        try (H2Store store = H2Store.start();
+                LockClient locks = LockClient.connect(store.uri().orElseThrow());
+                Lease first = locks.lock("first").acquire()) {
+            // Each name begins with token 1, so the next insert fails like one that has lost a race.
+            store.execute("ALTER TABLE locks ADD UNIQUE (token)");
+            assertTrue(locks.lock("second").tryAcquire().isEmpty());
+        }
+    }
+
+    @Test
+    void anotherViolatedConstraintIsAPermanentFailure() throws Exception {
+        try (H2Store store = H2Store.start();
+                LockClient locks = LockClient.connect(store.uri().orElseThrow())) {
+            store.execute("ALTER TABLE locks ADD CHECK (name <> 'forbidden')");
+            LockStoreException failure = assertThrows(
+                    LockStoreException.class, () -> locks.lock("forbidden").tryAcquire());
+            assertFalse(failure.isTransient());
+        }
+    }
+
+    @Test
+    void closingThePoolDoesNotKeepTheJvmAlive() throws Exception {
+        CompletableFuture<Boolean> closedByDaemon = new CompletableFuture<>();
+        HikariDataSource pool = new HikariDataSource() {
+            @Override
+            public void close() {
+                closedByDaemon.complete(Thread.currentThread().isDaemon());
+            }
+        };
+        // A thread inherits this flag, and the test's own thread may be a daemon.
+        Thread application = new Thread(new Requests("sample", pool, Duration.ofSeconds(10))::close);
+        application.setDaemon(false);
+        application.start();
+        assertTrue(closedByDaemon.get(1, TimeUnit.MINUTES));
+    }
+}
