@@ -124,7 +124,7 @@ record Overview(
             lines.add(new Line("stakes", describeStakes()));
             addWeaknesses(lines, "exclusion", true);
             addWeaknesses(lines, "token order", false);
-            outcome.blindSpot().ifPresent(text -> lines.add(new Line("limit", text)));
+            outcome.blindSpots().forEach(text -> lines.add(new Line("limit", text)));
         }
         Map<String, List<String>> events = new LinkedHashMap<>();
         untestedEvents.forEach((event, reason) ->

@@ -32,6 +32,9 @@ import java.util.stream.Stream;
 
 /** Tests rules 3.9 and 3.10, with two clients whose time zones and locales, or whose wall clocks, differ. */
 public final class ClockRules {
+    /** The reason for skipping rule 3.10 that a green run also warns of. */
+    public static final String NO_FAKETIME = "a wall clock cannot be shifted without faketime; install it";
+
     /** These zones are 25 hours apart, so their dates differ too. */
     private static final List<String> ZONES = List.of("Pacific/Kiritimati", "Pacific/Pago_Pago");
 
@@ -116,7 +119,7 @@ public final class ClockRules {
         }
         if (Stream.of(System.getenv().getOrDefault("PATH", "").split(File.pathSeparator, -1))
                 .noneMatch(folder -> new File(folder, "faketime").canExecute())) {
-            throw new Untestable("a wall clock cannot be shifted without faketime; install it");
+            throw new Untestable(NO_FAKETIME);
         }
         RemoteBackend[] clients = start(trial, true);
         if (clients[0].clockOffset().minus(clients[1].clockOffset()).toHours() < 1) {

@@ -8,14 +8,22 @@ import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Fault;
 import dev.mortise.lock.tck.Faults;
+import dev.mortise.lock.tck.TcpProxy;
 import dev.mortise.lock.tck.internal.run.Trial;
 import java.time.Duration;
 import java.util.concurrent.Callable;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /** Rule 7.11: what a call reports if it took effect and its response was lost. */
 public final class LostResponses extends OutcomeTrial {
+    /** A loss of responses that has begun, and the handle that ends it. */
+    private record Loss(BooleanSupplier happened, AutoCloseable end) {}
+
+    private static final int MOST_PREPARING_REQUESTS = 2;
+
     private LockBackend client = one;
 
     /** A backend that retries on its own fails only if all responses are lost until it gives up. */
@@ -23,6 +31,9 @@ public final class LostResponses extends OutcomeTrial {
 
     private boolean answeredDespiteALoss;
     private int tries;
+
+    /** How many requests of a call get their response. A driver may prepare a statement before it executes it. */
+    private int preparingRequests;
 
     private LostResponses(Trial trial) {
         super(trial);
@@ -46,26 +57,49 @@ public final class LostResponses extends OutcomeTrial {
                 resends = true;
                 connectWithShortTimeout();
             }
+            // No call has both failed and taken effect, so the next round loses the response to another request.
+            if (tries == 0 && !faults.clientProxies().isEmpty()) {
+                preparingRequests = (preparingRequests + 1) % (MOST_PREPARING_REQUESTS + 1);
+            }
         }
         if (tries == 0) {
-            throw new Trial.Untestable("every call got a response, because the backend retries on its own");
+            throw new Trial.Untestable(
+                    answeredDespiteALoss
+                            ? "every call got a response, because the backend retries on its own"
+                            : "no call that lost a response had taken effect; the driver may send other requests first");
         }
         return tries;
     }
 
     /** Returns what the call threw, or null if it returned. */
     private @Nullable LockStoreException withoutResponse(Faults faults, Callable<?> call) throws Exception {
-        BooleanSupplier dropped = resends ? () -> true : faults.loseReply();
-        AutoCloseable end = resends ? faults.begin(Fault.REPLIES_LOST) : faults::heal;
+        Loss loss = beginLoss(faults);
         try {
             call.call();
-            answeredDespiteALoss |= dropped.getAsBoolean();
+            answeredDespiteALoss |= loss.happened().getAsBoolean();
             return null;
         } catch (LockStoreException e) {
             return e;
         } finally {
-            end.close();
+            loss.end().close();
         }
+    }
+
+    private Loss beginLoss(Faults faults) throws Exception {
+        if (resends) {
+            return new Loss(() -> true, faults.begin(Fault.REPLIES_LOST));
+        }
+        if (preparingRequests == 0) {
+            return new Loss(faults.loseReply(), faults::heal);
+        }
+        AtomicInteger toPass = new AtomicInteger(preparingRequests);
+        AtomicBoolean ended = new AtomicBoolean();
+        BooleanSupplier happened =
+                TcpProxy.loseReplyTo(request -> !ended.get() && toPass.getAndDecrement() <= 0, faults.clientProxies());
+        return new Loss(happened, () -> {
+            ended.set(true); // Faults.heal need not cancel a loss that was set on the proxies.
+            faults.heal();
+        });
     }
 
     private void check(@Nullable LockStoreException failure, boolean effect, String what) {
