@@ -154,9 +154,12 @@ public interface LockBackend extends AutoCloseable {
     /**
      * Returns the current holder of the name, or empty if the lock is free. The result can be out of date when it
      * arrives, but with {@link Guarantees#outlivesClient()} it must reflect every write that was acknowledged before the
-     * call, so do not read a replica or a cache. It has the whole owner id, and a
-     * failed read is an exception. The default implementation always returns empty. Reservations,
-     * de-duplication, fair permits, checking a ticket and revoking a lock need a real one.
+     * call, so do not read a replica or a cache. It has the whole owner id, and a failed read is an exception.
+     *
+     * <p><b>The default implementation always returns empty, so the client reports every held lock as free.</b> That
+     * affects {@link dev.mortise.lock.LockClient#holder}, {@link dev.mortise.lock.LockClient#status} and
+     * {@link dev.mortise.lock.Election#leader}, but not mutual exclusion. Reservations, de-duplication, fair permits,
+     * checking a ticket and revoking a lock need a real implementation.
      *
      * @throws LockStoreException if the store did not respond
      */
