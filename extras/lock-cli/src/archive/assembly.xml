@@ -52,7 +52,6 @@
         <include>examples/**</include>
         <include>lock-*/src/main/resources/**/*.sql</include>
         <include>lock-*/src/main/resources/**/*.lua</include>
-        <include>extras/lock-mongodb/src/main/**</include>
         <include>extras/lock-mongodb/src/test/**/MongoStore.java</include>
         <include>lock-tck/src/main/**/Step.java</include>
       </includes>

@@ -85,6 +85,17 @@ class GuidesTest {
     }
 
     @Test
+    void theAuthorsGuidePrintsTheWholeSampleBackend() throws IOException {
+        String source = Files.readString(Path.of("../backend/src/main/java/org/example/lock/SqlBackend.java"));
+        String withoutImports = source.substring(source.indexOf("/**"));
+        assertThat(JAVA_BLOCK
+                        .matcher(Files.readString(Path.of("../../lock-tck/README.md")))
+                        .results()
+                        .map(block -> block.group(1)))
+                .containsExactly(withoutImports);
+    }
+
+    @Test
     void fencedRow(@TempDir Path folder) throws Exception {
         Database database = new Database(folder.resolve("app.db"), "invoice AS SELECT 42 AS id, 'open' AS state");
         DataSource dataSource = database.dataSource();

@@ -14,9 +14,10 @@ class VersionTest {
             "pom.xml",
             "bom/pom.xml",
             "lock-api/pom.xml",
+            "examples/backend/pom.xml",
             "examples/hazelcast/pom.xml",
             "README.md",
-            "lock-tck/README.md",
+            "docs/guides/existing-lock.md",
             "docs/spring.md",
             "docs/tutorial.md");
 

@@ -57,18 +57,17 @@ class SpecTest {
         }
     }
 
-    /** The quick start and the reference compile. lock-mongodb checks the rest. */
+    /** The guide's code is that of examples/backend, which GuidesTest checks. */
     @Test
-    void readmeCompiles(@TempDir Path folder) throws IOException {
-        String readme = Files.readString(Path.of("README.md")).split("## The backend", 2)[0]
-                + Files.readString(Path.of("../docs/kit.md"));
+    void theReferencesSampleCompiles(@TempDir Path folder) throws IOException {
+        String reference = Files.readString(Path.of("../docs/kit.md"));
         Map<String, String> classes = new TreeMap<>();
         Matcher block = Pattern.compile("```java\\n(.*?\\bclass (\\w+).*?)```", Pattern.DOTALL)
-                .matcher(readme);
+                .matcher(reference);
         while (block.find()) {
             classes.put(block.group(2), block.group(1));
         }
-        assertThat(classes).containsOnlyKeys("MyBackendTest", "MyStore");
+        assertThat(classes).containsOnlyKeys("MyStore");
         List<String> arguments = new ArrayList<>(
                 List.of("-d", folder.toString(), "-proc:none", "-cp", System.getProperty("java.class.path")));
         for (Map.Entry<String, String> each : classes.entrySet()) {
