@@ -1,15 +1,16 @@
 -- Reads the holder of a lock, for diagnostics.
 --
--- KEYS  1 the lock
 -- Returns  {owner, token, remaining milliseconds, lease in milliseconds}: held
 --          {}: free
 --          {'format', value}: the stored value has an unknown format
-local held = redis.call('GET', KEYS[1])
-if not held then
+local lockKey = KEYS[1]
+
+local lockValue = redis.call('GET', lockKey)
+if not lockValue then
   return {}
 end
-local lease, token, owner = string.match(held, '^1:(%d+):(%d+):([^\n]+)')
-if not owner then
-  return {'format', held}
+local leaseMillis, token, holder = string.match(lockValue, '^1:(%d+):(%d+):([^\n]+)')
+if not holder then
+  return {'format', lockValue}
 end
-return {owner, token, redis.call('PTTL', KEYS[1]), lease}
+return {holder, token, redis.call('PTTL', lockKey), leaseMillis}

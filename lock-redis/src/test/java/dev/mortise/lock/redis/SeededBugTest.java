@@ -23,7 +23,7 @@ import redis.clients.jedis.providers.ConnectionProvider;
 @Slow("tests the kit, not the store")
 @ExtendWith(QuietLog.class)
 class SeededBugTest {
-    private static final String OWNER = "owner == ARGV[1]";
+    private static final String OWNER = "holder == owner";
 
     @Test
     void kitFindsAReleaseThatIgnoresTheOwner() throws Exception {
@@ -86,7 +86,7 @@ class SeededBugTest {
             }
             String text = new String(RELEASE.get(1).getRaw(), java.nio.charset.StandardCharsets.UTF_8);
             assertThat(text).contains(OWNER);
-            CommandArguments wrong = new CommandArguments(Protocol.Command.EVAL).add(text.replace(OWNER, "held"));
+            CommandArguments wrong = new CommandArguments(Protocol.Command.EVAL).add(text.replace(OWNER, "lockValue"));
             int i = 0;
             for (Rawable each : request) {
                 if (i++ > 1) {

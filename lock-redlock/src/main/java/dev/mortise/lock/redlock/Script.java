@@ -2,7 +2,7 @@ package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.internal.LuaScripts;
 
-/** The Lua scripts that the servers run. Each is a resource whose header documents its arguments and results. */
+/** The Lua scripts that the servers run. Each is a resource that names its arguments and documents its results. */
 enum Script {
     PROPOSE,
     RENEW,

@@ -26,17 +26,20 @@
 --   mortise:redlock:fence:NAME    replaces the name's group for a day; written by a regain, and while pastAt is set.
 --                                 pin() writes it for seconds
 --
--- KEYS[1] is the hash, and ARGV[1] is the request id. Every result starts with the request id and the run id.
+-- Every result starts with the request id and the run id. A script's locals must not hide the names that this file defines.
 --
 -- The script reads the run id, so that it belongs to the process that responds, whatever proxy or reconnecting client
 -- library is in between. A restarted process has lost its state even if it kept its data, because the data may be old.
 -- Tokens are kept as text or formatted with text(), because '' .. 1795990000000001 gives 1.79599e+15.
-local time = call('TIME')
-local now = time[1] * 1000000 + time[2]
+local stateKey = KEYS[1]
+local requestId = ARGV[1]
+
+local clockSeconds, clockMicros = unpack(call('TIME'))
+local now = clockSeconds * 1000000 + clockMicros
 local info = call('INFO', 'server')
 -- Use a plain search, because a pattern costs as much as INFO itself.
-local _, before = string.find(info, 'run_id:', 1, true)
-local run = string.sub(info, before + 1, before + 40)
+local _, runLabelEnd = string.find(info, 'run_id:', 1, true)
+local run = string.sub(info, runLabelEnd + 1, runLabelEnd + 40)
 
 local function text(number)
   return string.format('%.0f', number)
@@ -45,19 +48,19 @@ end
 -- Returns the loss id, and creates it on the first call after a loss. It includes the server's time: with the request id
 -- alone, a duplicated request could recreate it after a second loss, and a join for the first loss would succeed.
 local function mark()
-  local known = call('HMGET', KEYS[1], 'mrun', 'mark', 'high', 'was')
-  if known[1] == run then
-    return known[2]
+  local lossRun, storedLossId, high, was = unpack(call('HMGET', stateKey, 'mrun', 'mark', 'high', 'was'))
+  if lossRun == run then
+    return storedLossId
   end
-  local new = time[1] .. '.' .. time[2] .. '.' .. ARGV[1]
-  call('HSET', KEYS[1], 'mrun', run, 'mark', new, 'markAt', text(now), 'was', known[3] or known[4] or '0')
-  return new
+  local lossId = clockSeconds .. '.' .. clockMicros .. '.' .. requestId
+  call('HSET', stateKey, 'mrun', run, 'mark', lossId, 'markAt', text(now), 'was', high or was or '0')
+  return lossId
 end
 
--- Whether a lock key counts as a vote. If neither its token nor its fence is above the floor, it is from before a
--- restart, and the lock may have been granted to others since.
-local function counts(key, fenceKey, floor)
-  return tonumber(string.match(key, ' (%d+)$')) > floor or tonumber(call('GET', fenceKey) or '0') > floor
+-- Whether a lock key with this value counts as a vote. If neither its token nor its fence is above the floor, it is from
+-- before a restart, and the lock may have been granted to others since.
+local function counts(lockValue, fenceKey, floor)
+  return tonumber(string.match(lockValue, ' (%d+)$')) > floor or tonumber(call('GET', fenceKey) or '0') > floor
 end
 
 local function groupField(fenceKey)
@@ -71,9 +74,9 @@ local function pin(fenceKey, fence)
 end
 
 -- Returns the fence of the names in a group that have no fence key. Values above past are from before a loss of state.
-local function sharedFence(past, pastAt, base, group)
+local function sharedFence(past, pastAt, base, groupHigh)
   if pastAt ~= '0' then
     return tonumber(past)
   end
-  return math.min(math.max(base or 0, group or 0), past)
+  return math.min(math.max(base or 0, groupHigh or 0), past)
 end

@@ -1,15 +1,18 @@
 -- Moves a server with valid state to a later generation, and records an address list for that generation. A server that
 -- has rejoined since the client read its state has another value in "ready", and refuses.
 --
--- ARGV  2 generation, 3 address list, 4 the value of "ready" that the client read
 -- Returns  request id, run id, 1 if accepted or else 0
-local m = call('HMGET', KEYS[1], 'run', 'gen', 'ready')
-local current = tonumber(m[2] or '0')
-if m[1] ~= run or m[3] ~= ARGV[4] or tonumber(ARGV[2]) < current then
-  return {ARGV[1], run, 0}
+local newGeneration = ARGV[2]
+local addresses = ARGV[3]
+local expectedReady = ARGV[4]
+
+local storedRun, storedGeneration, ready = unpack(call('HMGET', stateKey, 'run', 'gen', 'ready'))
+local generation = tonumber(storedGeneration or '0')
+if storedRun ~= run or ready ~= expectedReady or tonumber(newGeneration) < generation then
+  return {requestId, run, 0}
 end
-if tonumber(ARGV[2]) > current then
-  call('HSET', KEYS[1], 'gen', ARGV[2], 'genAt', text(now), 'from', text(current))
+if tonumber(newGeneration) > generation then
+  call('HSET', stateKey, 'gen', newGeneration, 'genAt', text(now), 'from', text(generation))
 end
-call('HSET', KEYS[1], 'list ' .. ARGV[3], ARGV[2])
-return {ARGV[1], run, 1}
+call('HSET', stateKey, 'list ' .. addresses, newGeneration)
+return {requestId, run, 1}

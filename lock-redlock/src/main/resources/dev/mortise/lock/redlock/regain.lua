@@ -1,56 +1,61 @@
 -- One step of giving live claims back to servers that lack them; see Regain. The ballot is a token that is never granted.
 -- Where a claim is present, its fence is raised to the ballot. No lease is extended.
 --
--- KEYS  2.. for each claim: lock, fence
--- ARGV  2 ballot, 3 how far ahead of the clock it may be in microseconds, 4 '1' to create missing keys,
---       5.. for each claim: "OWNER TOKEN", remaining lease in ms
+-- Each claim has two further keys and two further arguments, which the loop reads. A claim is written "OWNER TOKEN".
 -- Returns  request id, run id, loss id or '', a character per claim (1 present, 0 absent), generation, the largest fence
-local m = call('HMGET', KEYS[1], 'run', 'floor', 'gen', 'high', 'past', 'pastAt', 'base')
-if m[1] ~= run then
-  return {ARGV[1], run, mark(), '', '0', '0'}
+local ballotText = ARGV[2]
+local maxAheadMicros = ARGV[3] -- How far ahead of the clock the ballot may be.
+local createsMissingKeys = ARGV[4] == '1'
+
+local storedRun, storedFloor, generation, high, past, pastAt, base =
+  unpack(call('HMGET', stateKey, 'run', 'floor', 'gen', 'high', 'past', 'pastAt', 'base'))
+if storedRun ~= run then
+  return {requestId, run, mark(), '', '0', '0'}
 end
 
--- Whether the key is of the claim's owner, and not from a later round.
-local function replaces(claim, key)
+-- Whether the lock's value is of the claim's owner, and not from a later round.
+local function replaces(claim, lockValue)
   local owner, token = string.match(claim, '^(%S+) (%d+)$')
-  return string.match(key, '^%S+') == owner and tonumber(string.match(key, '%d+$')) <= tonumber(token)
+  return string.match(lockValue, '^%S+') == owner and tonumber(string.match(lockValue, '%d+$')) <= tonumber(token)
 end
 
-local ballot = tonumber(ARGV[2])
-local floor = tonumber(m[2])
-local near = ballot <= math.max(tonumber(m[4]) + 1048576, now + tonumber(ARGV[3])) and ballot < 9007199254740992
-local present = {}
-local largest = 0
-local raised = false
+local ballot = tonumber(ballotText)
+local floor = tonumber(storedFloor)
+local ballotInRange = ballot <= math.max(tonumber(high) + 1048576, now + tonumber(maxAheadMicros))
+  and ballot < 9007199254740992
+local results = {}
+local largestFence = 0
+local raisedAFence = false
 for i = 2, #KEYS, 2 do
-  local value = ARGV[i + 3]
-  local key = call('GET', KEYS[i])
-  local group = groupField(KEYS[i + 1])
-  local shared = sharedFence(m[5] or m[4], m[6], m[7], call('HGET', KEYS[1], group))
-  local fence = math.max(call('GET', KEYS[i + 1]) or shared, floor)
-  local has = near and key == value and counts(key, KEYS[i + 1], floor)
-  if near and not has and ARGV[4] == '1' then
-    if ballot > fence and (not key or replaces(value, key)) then
-      call('SET', KEYS[i], value, 'PX', ARGV[i + 4])
-      has = true
-    elseif not key then
-      pin(KEYS[i + 1], fence)
+  local lockKey, fenceKey = KEYS[i], KEYS[i + 1]
+  local claim, remainingMillis = ARGV[i + 3], ARGV[i + 4]
+  local lockValue = call('GET', lockKey)
+  local group = groupField(fenceKey)
+  local groupFence = sharedFence(past or high, pastAt, base, call('HGET', stateKey, group))
+  local fence = math.max(call('GET', fenceKey) or groupFence, floor)
+  local present = ballotInRange and lockValue == claim and counts(lockValue, fenceKey, floor)
+  if ballotInRange and not present and createsMissingKeys then
+    if ballot > fence and (not lockValue or replaces(claim, lockValue)) then
+      call('SET', lockKey, claim, 'PX', remainingMillis)
+      present = true
+    elseif not lockValue then
+      pin(fenceKey, fence)
     end
   end
-  if has and ballot > fence then
-    call('SET', KEYS[i + 1], ARGV[2], 'EX', '86400')
-    raised = true
+  if present and ballot > fence then
+    call('SET', fenceKey, ballotText, 'EX', '86400')
+    raisedAFence = true
   end
-  if has and ballot > shared and ARGV[4] ~= '1' and m[6] == '0' then
+  if present and ballot > groupFence and not createsMissingKeys and pastAt == '0' then
     -- A confirmation must outlast the fence key, which a step of the clock can expire.
-    m[5] = text(math.max(m[5], ballot))
-    call('HSET', KEYS[1], group, ARGV[2], 'past', m[5])
-    raised = true
+    past = text(math.max(past, ballot))
+    call('HSET', stateKey, group, ballotText, 'past', past)
+    raisedAFence = true
   end
-  largest = math.max(largest, fence)
-  present[#present + 1] = has and '1' or '0'
+  largestFence = math.max(largestFence, fence)
+  results[#results + 1] = present and '1' or '0'
 end
-if raised and ballot > tonumber(m[4]) then
-  call('HSET', KEYS[1], 'high', ARGV[2])
+if raisedAFence and ballot > tonumber(high) then
+  call('HSET', stateKey, 'high', ballotText)
 end
-return {ARGV[1], run, '', table.concat(present), m[3] or '0', text(largest)}
+return {requestId, run, '', table.concat(results), generation or '0', text(largestFence)}

@@ -1,15 +1,17 @@
 -- Reads one page of the lock keys at this server.
 --
--- ARGV  2 cursor, 3 pattern
 -- Returns  request id, run id, the next cursor; then for each lock: its key, "OWNER TOKEN", remaining lease in ms
-local page = call('SCAN', ARGV[2], 'MATCH', ARGV[3], 'COUNT', 1000)
-local reply = {ARGV[1], run, page[1]}
-for _, key in ipairs(page[2]) do
-  local value = call('GET', key)
-  if value then
-    reply[#reply + 1] = key
-    reply[#reply + 1] = value
-    reply[#reply + 1] = call('PTTL', key)
+local cursor = ARGV[2]
+local pattern = ARGV[3]
+
+local nextCursor, lockKeys = unpack(call('SCAN', cursor, 'MATCH', pattern, 'COUNT', 1000))
+local reply = {requestId, run, nextCursor}
+for _, lockKey in ipairs(lockKeys) do
+  local lockValue = call('GET', lockKey)
+  if lockValue then
+    reply[#reply + 1] = lockKey
+    reply[#reply + 1] = lockValue
+    reply[#reply + 1] = call('PTTL', lockKey)
   end
 end
 return reply
