@@ -46,9 +46,11 @@ final class QueueEntry {
     }
 
     /**
-     * Creates the keys, or finds those of an earlier request.
+     * Puts the claim into its name's queue, and returns the keys ahead of it. It creates the claim's key and its marker.
+     * If an earlier request has created them, as one whose response was lost, the claim keeps that position.
      *
-     * @param ifFree whether to stay out of a queue that is not empty; the state then has no token
+     * @param ifFree whether to join only an empty queue. If the queue is not empty, no key is created, so the state gets
+     *     no token
      */
     @Nullable
     QueueView enter(boolean ifFree, Deadline limit) throws StoreFailure, InterruptedException {

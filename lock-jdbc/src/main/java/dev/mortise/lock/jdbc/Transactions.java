@@ -98,7 +98,9 @@ final class Transactions {
         try {
             connection.commit();
         } catch (SQLException e) {
-            // A busy COMMIT leaves the transaction open. If that has ended, the busy statement was the next BEGIN.
+            // SQLite's driver sends COMMIT and then the next BEGIN, and either can find the database busy. A busy
+            // COMMIT
+            // leaves the transaction open. So if none is open, the commit has succeeded, and only the BEGIN has failed.
             if (!(sqlite && e.getErrorCode() == SQLITE_BUSY && beginIfMissing(connection))) {
                 throw e;
             }

@@ -100,7 +100,10 @@ public final class MariaDbStatements implements LockStatements {
     /** Frees the name if this owner's claim is live. Takes name and owner. */
     final String releaseLive;
 
-    /** Acquires if this session has the key. Takes name, owner, lease, lease, key and owner. */
+    /**
+     * The acquire statement of the strategy {@code advisory}. It writes the row only if this session holds the server's
+     * advisory lock of the given key. Its parameters are name, owner, lease, lease, key and owner.
+     */
     final String take;
 
     private final StatementTexts texts;

@@ -30,8 +30,9 @@ final class MySqlStatements implements LockStatements {
     private final MariaDbStatements shared;
 
     /**
-     * The acquire statement only updates an existing row, and takes owner, owner, lease, name and owner. For the parameters of
-     * adopt, see {@link #adopt}.
+     * The statements that every dialect has. Here, the acquire statement only updates an existing row, so {@link #acquire}
+     * tries an insert if it has changed none. For the parameters of the acquire and adopt statements, see
+     * {@link #acquireParameters} and {@link #adopt}.
      */
     private final StatementTexts texts;
 

@@ -10,7 +10,10 @@ final class CallProgress {
     private enum Phase {
         WAITING,
         STARTED,
-        /** The body of a recipe has returned, so that the recipe records it. */
+        /**
+         * The method has run as the body of a recipe, such as a job, and the call counts as done. The recipe can now record
+         * that success.
+         */
         RETURNED
     }
 
