@@ -4,8 +4,8 @@
 -- Returns  the heir's token as text: adopted
 --          {'none'}: the claim has ended, or the heir was already released
 --          {'format', value}: a stored value has an unknown format
-local owner = ARGV[1]
-local ownerToken = ARGV[2]
+local expectedHolder = ARGV[1]
+local expectedToken = ARGV[2]
 local heir = ARGV[3]
 local heirLeaseMillis = ARGV[4]
 local releaseChannel = ARGV[5]
@@ -14,23 +14,24 @@ local lockValue = redis.call('GET', lockKey)
 if not lockValue then
   return {'none'}
 end
-local holderLeaseMillis, token, holder, queue = string.match(lockValue, '^1:(%d+):(%d+):([^\n]+)(.*)$')
+local holderLeaseMillis, holderToken, holder, queue = string.match(lockValue, '^1:(%d+):(%d+):([^\n]+)(.*)$')
 if not holder then
   return {'format', lockValue}
 end
+local heirToken = holderToken
 if holder ~= heir then
-  if holder ~= owner or token ~= ownerToken or redis.call('GET', releasedKey) then
+  if holder ~= expectedHolder or holderToken ~= expectedToken or redis.call('GET', releasedKey) then
     return {'none'}
   end
   local unknownValue
-  token, unknownValue = newToken(clock(), redis.call('GET', fenceKey), redis.call('GET', slotKey), '1:' .. token)
-  if not token then
+  heirToken, unknownValue = newToken(clock(), redis.call('GET', fenceKey), redis.call('GET', slotKey), '1:' .. holderToken)
+  if not heirToken then
     return {'format', unknownValue}
   end
 end
-redis.call('SET', lockKey, '1:' .. heirLeaseMillis .. ':' .. token .. ':' .. heir .. queue, 'PX', heirLeaseMillis + 1)
+redis.call('SET', lockKey, '1:' .. heirLeaseMillis .. ':' .. heirToken .. ':' .. heir .. queue, 'PX', heirLeaseMillis + 1)
 if queue ~= '' and tonumber(heirLeaseMillis) < tonumber(holderLeaseMillis) then
   -- Wake the waiters, which might otherwise sleep past the end of the shorter lease.
   redis.pcall('PUBLISH', releaseChannel, '')
 end
-return token
+return heirToken

@@ -7,7 +7,7 @@
 --          text: released, but the notification failed with this error
 local owner = ARGV[1]
 local releaseChannel = ARGV[2]
-local acquireMayBeInFlight = ARGV[3] -- Optional. It can be present even if the owner holds the lock.
+local acquireMayBeInFlight = ARGV[3] -- Optional: if present, an acquire may still arrive even if the owner holds the lock.
 
 local lockValue = redis.call('GET', lockKey)
 local holder, queue
@@ -32,7 +32,7 @@ if queue == '' then
   redis.call('DEL', lockKey)
   return 1
 end
-local waiter, client, request, leaseMillis, since, laterWaiters =
+local waiter, client, request, waiterLeaseMillis, since, laterWaiters =
   string.match(queue, '^\n([^ ]+) (%x+):(%d+):(%d+):(%d+)(.*)$')
 if waiter and since ~= '0' then
   local holderLeaseMillis, holderToken = string.match(lockValue, '^1:(%d+):(%d+)')
@@ -40,23 +40,24 @@ if waiter and since ~= '0' then
   local ageMicros = now - since
   -- Hand off only if the waiter's last request is recent. Its lease counts from that request, and its process may have
   -- been paused since. Otherwise it is notified below, and retries.
-  if ageMicros >= 0 and ageMicros <= math.min(1000000, leaseMillis * 100) then
+  if ageMicros >= 0 and ageMicros <= math.min(1000000, waiterLeaseMillis * 100) then
     local clientChannel = string.match(lockKey, '^[^{]*') .. 'to:' .. client
     -- Count the subscribers first. The result of PUBLISH comes too late, and omits subscribers at replicas.
     local countReply = redis.pcall('PUBSUB', 'NUMSUB', clientChannel)
     local countError, subscribers = countReply['err'], countReply[2]
-    local recorded, token
+    local succeeded, token
     if not countError and subscribers > 0 then
       -- The lock is released even if a full server refuses the token.
-      recorded, token = pcall(function()
+      succeeded, token = pcall(function()
         local fenceValue, slotValue = unpack(redis.call('MGET', fenceKey, slotKey))
         return newToken(now, fenceValue, slotValue, '1:' .. holderToken)
       end)
     end
-    if recorded and token then
-      redis.call('SET', lockKey, '1:' .. leaseMillis .. ':' .. token .. ':' .. waiter .. laterWaiters, 'PX', leaseMillis + 1)
+    if succeeded and token then
+      local newValue = '1:' .. waiterLeaseMillis .. ':' .. token .. ':' .. waiter .. laterWaiters
+      redis.call('SET', lockKey, newValue, 'PX', waiterLeaseMillis + 1)
       if type(redis.pcall('PUBLISH', clientChannel, request .. ' ' .. token .. ' ' .. waiter)) == 'number' then
-        if laterWaiters ~= '' and tonumber(leaseMillis) < tonumber(holderLeaseMillis) then
+        if laterWaiters ~= '' and tonumber(waiterLeaseMillis) < tonumber(holderLeaseMillis) then
           -- Wake the other waiters, which might otherwise sleep past the end of the shorter lease.
           redis.pcall('PUBLISH', releaseChannel, '')
         end

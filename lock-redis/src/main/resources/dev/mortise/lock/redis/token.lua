@@ -1,6 +1,6 @@
 -- Precedes the scripts that grant a lock.
 local lockKey = KEYS[1]
-local fenceKey = KEYS[2] -- The name's last token, while that is ahead of the clock.
+local fenceKey = KEYS[2] -- The name's last token, while that is ahead of the clock. Layout 1 writes it at every grant.
 local releasedKey = KEYS[3] -- Exists if the owner was already released.
 local slotKey = KEYS[4] -- The last token of the name's hash slot.
 

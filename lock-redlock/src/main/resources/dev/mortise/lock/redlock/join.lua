@@ -9,7 +9,7 @@ local admission = ARGV[5] -- When the server votes; see Node.Admission.
 local generation = ARGV[6]
 local addresses = ARGV[7]
 
-local lossRun, storedLossId, lostAt, storedGeneration = unpack(call('HMGET', stateKey, 'mrun', 'mark', 'markAt', 'gen'))
+local lossRun, storedLossId, lossSeenAt, storedGeneration = unpack(call('HMGET', stateKey, 'mrun', 'mark', 'markAt', 'gen'))
 local reservedLossId = lossId .. ':' .. generation
 if lossRun ~= run or (storedLossId ~= lossId and storedLossId ~= reservedLossId)
     or (tonumber(generation) < tonumber(storedGeneration or '0') and admission ~= 'AT_ONCE') then
@@ -23,7 +23,7 @@ if admission == 'NOT_YET' then
 end
 -- Leases from before the loss end within one longest lease of it. If the clock was set back since, count from now.
 local longestLeaseMicros = tonumber(string.match(terms, '(%d+)$')) * 1000
-local ready = math.min(tonumber(lostAt), now) + longestLeaseMicros
+local ready = math.min(tonumber(lossSeenAt), now) + longestLeaseMicros
 local generationChangedAt = 0
 if admission == 'AT_ONCE' then
   ready = now
