@@ -75,9 +75,8 @@ final class EtcdBackend implements LockBackend {
             // Fails if the user may not read the keys.
             requests.probeLimit(
                     Ops.get(Ops.range(settings.firstKey(), settings.endKey()).setLimit(1)), limit);
-            // To learn etcd's shortest lease, ask for one of a second, which etcd raises to its minimum. That lease has
-            // no
-            // keys and is never renewed, so it expires by itself.
+            // To learn etcd's shortest lease, ask for one of a second, which etcd raises to its minimum.
+            // That lease has no keys and is never renewed, so it expires by itself.
             guarantees =
                     guarantees(Duration.ofSeconds(requests.grant(1).await(limit).seconds()));
             keeper.start();

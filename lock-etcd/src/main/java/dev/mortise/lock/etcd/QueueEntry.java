@@ -50,7 +50,8 @@ final class QueueEntry {
      * If an earlier request has created them, as one whose response was lost, the claim keeps that position.
      *
      * @param ifFree whether to join only an empty queue. If the queue is not empty, no key is created, so the state gets
-     *     no token
+     *     no token. If the transport cannot compare a range, that check is a separate read, and the claim can still end
+     *     up behind others
      */
     @Nullable
     QueueView enter(boolean ifFree, Deadline limit) throws StoreFailure, InterruptedException {

@@ -98,9 +98,8 @@ final class Transactions {
         try {
             connection.commit();
         } catch (SQLException e) {
-            // SQLite's driver sends COMMIT and then the next BEGIN, and either can find the database busy. A busy
-            // COMMIT
-            // leaves the transaction open. So if none is open, the commit has succeeded, and only the BEGIN has failed.
+            // SQLite's driver sends COMMIT and then the next BEGIN, and either can find the database busy.
+            // A busy COMMIT leaves the transaction open. So if none is open, only the BEGIN has failed.
             if (!(sqlite && e.getErrorCode() == SQLITE_BUSY && beginIfMissing(connection))) {
                 throw e;
             }

@@ -41,10 +41,9 @@ public final class Pruner {
     public void start(Duration callTimeout) {
         Duration age = dialect.lockTable().pruneAfter();
         if (age != null) {
-            // A new row's token is the clock's time, which an insert in progress may have read up to a call timeout
-            // ago.
-            // If a row with a later token were deleted meanwhile, that insert would grant a smaller token. So every row
-            // stays for at least one call timeout.
+            // A new row's token is the clock's time, which an insert in progress may have read up to a call
+            // timeout ago. If a row with a later token were deleted meanwhile, that insert would grant a smaller
+            // token. So every row stays for at least one call timeout.
             Duration safeAge = age.compareTo(callTimeout) < 0 ? callTimeout : age;
             Threads.start(
                     "mortise-jdbc-prune", () -> run(safeAge, Math.min(Nanos.of(age) / 4, LONGEST_INTERVAL_NANOS)));

@@ -64,11 +64,9 @@ public final class FaultTable {
      */
     public static @Nullable Rule inSchedule(Rule broken, Set<StoreEvent> events, Guarantees declared) {
         if (events.isEmpty()) {
-            // Without a store event, each rule applies as on a healthy store. Rule C7.1 is the client's, though, and
-            // has no
-            // verdict for a backend. If it is broken, an acquire without a response has left a claim that blocks the
-            // other
-            // clients, which is reported as rule 6.4.
+            // Without a store event, each rule applies as on a healthy store. But C7.1 is a rule for the client,
+            // not for a backend. If it is broken, an acquire without a response has left a claim that blocks the
+            // other clients, so report rule 6.4.
             return broken == Rule.C7_1 ? Rule.R6_4 : broken;
         }
         if (broken == Rule.R6_4 && events.contains(StoreEvent.STORE_CLOCK_STEP)) {
