@@ -8,6 +8,8 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.beans.factory.support.AbstractBeanDefinition;
 import org.springframework.scheduling.annotation.Scheduled;
 
 /** Two scheduled jobs with one name share one mark. */
@@ -53,6 +55,12 @@ class SharedJobNameTest extends Fixture {
         @Hourly
         @Locked(name = "report", atMostEvery = "30m")
         public void archive() {}
+    }
+
+    static class RegistersACopy {
+        RegistersACopy(ConfigurableListableBeanFactory beans) {
+            beans.registerSingleton("copy", beans.initializeBean(new Copy(), "copy"));
+        }
     }
 
     static class OtherName {
@@ -116,6 +124,27 @@ class SharedJobNameTest extends Fixture {
     @Test
     void oneClassUnderTwoBeanNamesIsOneJob() {
         assertThat(warningsBesideTheReport(Report.class)).isEmpty();
+    }
+
+    @Test
+    void anAbstractBeanDefinitionIsNoJob() {
+        application()
+                .withBean(
+                        "template",
+                        Report.class,
+                        Report::new,
+                        definition -> ((AbstractBeanDefinition) definition).setAbstract(true))
+                .withBean("report", InheritedReport.class)
+                .run(context -> assertThat(context).hasNotFailed());
+        assertThat(log.containing("has the same name as")).isEmpty();
+    }
+
+    @Test
+    void aBeanWithoutADefinitionIsAJob() {
+        assertThat(warningsBesideTheReport(RegistersACopy.class))
+                .singleElement()
+                .asString()
+                .contains("'copy'");
     }
 
     @Test

@@ -86,12 +86,19 @@ public final class LockedValidator implements BeanPostProcessor, SmartInitializi
                     requireProxy(locked, bean, name);
                 }
                 beans.getBean(Stores.class).clientOf(locked);
-                jobs.add(name, type, locked);
+                if (!isAbstract(name)) {
+                    jobs.add(name, type, locked);
+                }
                 if (locked.isFenced()) {
                     beans.getBean(Fences.class).prepareAtStartUp(locked);
                 }
             }
         }
+    }
+
+    private boolean isAbstract(String name) {
+        return beans.containsBeanDefinition(name)
+                && beans.getBeanDefinition(name).isAbstract();
     }
 
     private Class<?> typeOf(String name) {
