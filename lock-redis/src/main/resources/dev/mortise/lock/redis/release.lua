@@ -7,7 +7,7 @@
 --          text: released, but the notification failed with this error
 local owner = ARGV[1]
 local releaseChannel = ARGV[2]
-local acquireMayBeInFlight = ARGV[3] -- Optional: if present, an acquire may still arrive even if the owner holds the lock.
+local acquireMayBeInFlight = ARGV[3] -- Optional. Present if a queued acquire of this owner got no response.
 
 local lockValue = redis.call('GET', lockKey)
 local holder, queue

@@ -1,7 +1,7 @@
 -- One step of giving live claims back to servers that lack them; see Regain. The ballot is a token that is never granted.
 -- Where a claim is present, its fence is raised to the ballot. No lease is extended.
 --
--- Each claim, written "OWNER TOKEN", has two keys from KEYS[2] on and two arguments from ARGV[5] on. The loop names them.
+-- KEYS[2..] are pairs of lock key and fence key. ARGV[5..] are pairs of claim ("OWNER TOKEN") and remaining milliseconds.
 -- Returns  request id, run id, loss id or '', a character per claim (1 present, 0 absent), generation, the largest fence
 local ballotText = ARGV[2]
 local maxAheadMicros = ARGV[3] -- How far ahead of the clock the ballot may be.

@@ -1,6 +1,6 @@
 -- Extends claims that have exactly this owner and token. Never creates a key.
 --
--- Each claim, written "OWNER TOKEN", has two keys from KEYS[2] on and two arguments from ARGV[2] on. The loop names them.
+-- KEYS[2..] are pairs of lock key and fence key. ARGV[2..] are pairs of claim ("OWNER TOKEN") and lease in milliseconds.
 -- Returns  request id, run id, loss id or '', a character per claim (1 extended, 0 absent), generation, '0'
 local storedRun, storedFloor, generation = unpack(call('HMGET', stateKey, 'run', 'floor', 'gen'))
 if storedRun ~= run then
