@@ -49,9 +49,9 @@ final class QueueEntry {
      * Puts the claim into its name's queue, and returns the keys ahead of it. It creates the claim's key and its marker.
      * If an earlier request has created them, as one whose response was lost, the claim keeps that position.
      *
-     * @param ifFree whether to join only an empty queue. If the queue is not empty, no key is created, so the state gets
-     *     no token. If the transport cannot compare a range, that check is a separate read, and the claim can still end
-     *     up behind others
+     * @param ifFree whether to join only an empty queue. If the queue is found not to be empty, no key is created, so
+     *     the state gets no token. A transport that cannot compare a range reads the queue in a separate request, so
+     *     another claim can still get in first
      */
     @Nullable
     QueueView enter(boolean ifFree, Deadline limit) throws StoreFailure, InterruptedException {

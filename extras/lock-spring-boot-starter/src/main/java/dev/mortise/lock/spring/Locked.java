@@ -22,11 +22,13 @@ import org.springframework.aot.hint.annotation.Reflective;
  * transaction, and of each one that its thread begins under the lock. It is a {@link
  * dev.mortise.lock.LeaseLostException}, unless the method is {@link #fenced} and has committed.
  *
- * <p>The lock is reentrant, except for a method that returns a {@code Future} or {@code CompletionStage}, which keeps it
- * until that completes. As with all of Spring's proxies, a call from within the same bean is not intercepted. Other methods
- * that no proxy intercepts, or whose work would outlive the lock, are refused at start-up, with one exception: if the
- * bean is in a circular reference, Spring's scheduler and message listeners can call it without the lock. Start-up then
- * logs a warning, and the remedy is to make that reference {@code @Lazy}.
+ * <p>The lock is reentrant, except with {@link #onceFor}, and for a method that returns a {@code Future} or {@code
+ * CompletionStage}, which keeps it until that completes.
+ *
+ * <p>As with all of Spring's proxies, a call from within the same bean is not intercepted. Other methods that no proxy
+ * intercepts, or whose work would outlive the lock, are refused at start-up, with one exception: if the bean is in a
+ * circular reference, Spring's scheduler and message listeners can call it without the lock. Start-up then logs a
+ * warning, and the remedy is to make that reference {@code @Lazy}.
  *
  * <p>The method always waits for its lock on its caller's thread, also if it returns a future. On an event loop, use {@link
  * dev.mortise.lock.DistributedLock#callAsync} instead.
