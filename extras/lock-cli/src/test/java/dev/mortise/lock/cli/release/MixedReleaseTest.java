@@ -59,7 +59,8 @@ class MixedReleaseTest {
             "ebfc7d0b",
             "5113e53a",
             "bd01a0ae",
-            "6ae288a5");
+            "6ae288a5",
+            "60194981");
 
     enum Kind {
         SQLITE,
