@@ -13,6 +13,7 @@ import org.springframework.aop.framework.AopProxyUtils;
 import org.springframework.aop.framework.autoproxy.DefaultAdvisorAutoProxyCreator;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Import;
+import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.transaction.IllegalTransactionStateException;
 import org.springframework.transaction.TransactionExecution;
 import org.springframework.transaction.TransactionExecutionListener;
@@ -43,6 +44,12 @@ class SecondProxyTest extends Applications {
         @Locked(name = "report", atMostEvery = "1h")
         @Transactional
         public void hourlyInTransaction(Runnable body) {
+            body.run();
+        }
+
+        @Scheduled(cron = "@yearly")
+        @Locked(name = "yearly", atMostEvery = "cron")
+        public void yearly(Runnable body) {
             body.run();
         }
 
@@ -107,6 +114,12 @@ class SecondProxyTest extends Applications {
     void aJobRunsOnceInItsInterval() {
         work.hourly(this::runUnderLock);
         work.hourly(this::runUnderLock);
+        assertThat(runs).hasValue(1);
+    }
+
+    @Test
+    void aCronJobRuns() {
+        work.yearly(this::runUnderLock);
         assertThat(runs).hasValue(1);
     }
 
