@@ -9,6 +9,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
@@ -25,6 +26,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 class BootLinesTest {
     private static final Duration LEASE = Duration.ofSeconds(6);
     private static final Duration PATIENCE = Duration.ofSeconds(90);
+    private static final int CRON_SECONDS = 4;
     private static final Path SOURCE = Path.of("src/test/java/dev/mortise/acceptance/outside/OutsideApplication.java");
 
     @TempDir
@@ -45,6 +47,21 @@ class BootLinesTest {
                 .flatMap(boot -> LiveBackend.KINDS.stream().map(kind -> Arguments.of(boot, kind)));
     }
 
+    static List<String> bootVersions() {
+        return OutsideBuild.BOOT_VERSIONS;
+    }
+
+    private static Path fatJar(String boot, String kind) throws Exception {
+        return build.fatJar(
+                boot,
+                "OutsideApplication",
+                Files.readString(SOURCE),
+                List.of(
+                        "dev.mortise:lock-" + kind,
+                        "dev.mortise:lock-shedlock",
+                        "dev.mortise:lock-spring-integration"));
+    }
+
     private void awaitResponse(String path, String part) {
         await().atMost(PATIENCE)
                 .untilAsserted(() -> assertThat(application.send(path).join()).contains(part));
@@ -53,14 +70,7 @@ class BootLinesTest {
     @ParameterizedTest(name = "Boot {0} on {1}")
     @MethodSource("combinations")
     void locksWaitsRenewsTimesOutAndShutsDown(String boot, String kind) throws Exception {
-        Path jar = build.fatJar(
-                boot,
-                "OutsideApplication",
-                Files.readString(SOURCE),
-                List.of(
-                        "dev.mortise:lock-" + kind,
-                        "dev.mortise:lock-shedlock",
-                        "dev.mortise:lock-spring-integration"));
+        Path jar = fatJar(boot, kind);
         try (LiveBackend backend = LiveBackend.start(kind)) {
             application.start(jar, "--mortise.uri=" + backend.uri(), "--mortise.options.lease=" + LEASE);
             try {
@@ -82,6 +92,37 @@ class BootLinesTest {
                 throw new AssertionError(e + "\n" + application.log(), e);
             }
         }
+    }
+
+    /** The application changes the property before its first firing, so this also fails if Mortise reads it late. */
+    @ParameterizedTest(name = "Boot {0}")
+    @MethodSource("bootVersions")
+    void twoInstancesRunEachFiringOfTheScheduleFromStartUpOnce(String boot) throws Exception {
+        Path jar = fatJar(boot, "redis");
+        try (LiveBackend backend = LiveBackend.start("redis");
+                RunningJar second = new RunningJar()) {
+            List<RunningJar> instances = List.of(application, second);
+            for (RunningJar each : instances) {
+                each.start(jar, "--mortise.uri=" + backend.uri(), "--outside.cron=*/" + CRON_SECONDS + " * * * * *");
+            }
+            long first = nearestFiring(Instant.now()) + 2;
+            await().pollInterval(Duration.ofSeconds(1))
+                    .atMost(PATIENCE)
+                    .until(() -> firingsOfRuns(instances).contains(first + 3));
+            assertThat(firingsOfRuns(instances)).containsOnlyOnce(first, first + 1, first + 2);
+        }
+    }
+
+    /** Firings are numbered from the epoch. */
+    private static long nearestFiring(Instant time) {
+        return Math.round(time.toEpochMilli() / (CRON_SECONDS * 1000.0));
+    }
+
+    private static List<Long> firingsOfRuns(List<RunningJar> instances) {
+        return instances.stream()
+                .flatMap(each -> each.send("/reports").join().lines())
+                .map(time -> nearestFiring(Instant.parse(time)))
+                .toList();
     }
 
     private void locksAndWaits(LiveBackend backend) throws Exception {

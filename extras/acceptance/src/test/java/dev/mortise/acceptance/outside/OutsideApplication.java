@@ -7,12 +7,24 @@ import dev.mortise.lock.spring.Locked;
 import dev.mortise.lock.spring.integration.MortiseLockRegistry;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Map;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.locks.Lock;
+import java.util.stream.Collectors;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.LockProvider;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.context.event.ContextRefreshedEvent;
+import org.springframework.context.event.EventListener;
+import org.springframework.core.Ordered;
+import org.springframework.core.annotation.Order;
+import org.springframework.core.env.ConfigurableEnvironment;
+import org.springframework.core.env.MapPropertySource;
 import org.springframework.integration.support.locks.LockRegistry;
+import org.springframework.scheduling.annotation.EnableScheduling;
+import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.web.bind.annotation.ExceptionHandler;
 import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.PathVariable;
@@ -20,9 +32,11 @@ import org.springframework.web.bind.annotation.RestController;
 
 /** {@code BootLinesTest} copies this file into a project of its own, and drives it over HTTP. */
 @SpringBootApplication
+@EnableScheduling
 @RestController
 public class OutsideApplication {
     private final LockClient locks;
+    private final Queue<Instant> reports = new ConcurrentLinkedQueue<>();
 
     OutsideApplication(LockClient locks) {
         this.locks = locks;
@@ -55,6 +69,26 @@ public class OutsideApplication {
         LockConfiguration job = new LockConfiguration(Instant.now(), "job", Duration.ofHours(1), Duration.ofHours(1));
         provider.lock(job).orElseThrow().unlock();
         return provider.lock(job).isEmpty() ? "skipped" : "repeated";
+    }
+
+    @Scheduled(cron = "${outside.cron:-}")
+    @Locked(name = "report", atMostEvery = "cron")
+    public void report() {
+        reports.add(Instant.now());
+    }
+
+    /** Runs before the first firing. Spring keeps the schedule that it has read, and so must Mortise. */
+    @EventListener
+    @Order(Ordered.HIGHEST_PRECEDENCE)
+    public void changeSchedule(ContextRefreshedEvent event) {
+        ((ConfigurableEnvironment) event.getApplicationContext().getEnvironment())
+                .getPropertySources()
+                .addFirst(new MapPropertySource("changed", Map.of("outside.cron", "@yearly")));
+    }
+
+    @GetMapping("/reports")
+    public String reports() {
+        return reports.stream().map(Instant::toString).collect(Collectors.joining("\n"));
     }
 
     @ExceptionHandler
