@@ -123,6 +123,21 @@ class CronSetbackTest extends Fixture {
     }
 
     @Test
+    void acrossAFiringThatTheTimerHasPassed() throws InterruptedException {
+        hourly("first=-").run(context -> {
+            scheduler.runUntil(at("12:00:01"));
+            TestPropertyValues.of("first=@hourly").applyTo(context.getEnvironment());
+            Report report = context.getAutowireCapableBeanFactory().createBean(Hourly.class);
+            scheduler.stepWallClock(BACK);
+            report.write();
+            scheduler.runUntil(at("12:10:00"));
+            report.write();
+            scheduler.runUntil(at("13:30:00"));
+        });
+        assertRunsAt("11:59:58", "12:59:57");
+    }
+
+    @Test
     void whileAnotherExpressionFiresMoreOften() throws InterruptedException {
         hourly("second=0 30 15 * * *").run(context -> {
             scheduler.stepWallClock(BACK);

@@ -34,12 +34,13 @@ final class ClockSetback {
     /** The most that a timer which fires {@code now} can be early. */
     synchronized long millis(long now, CronSchedule schedule) {
         long lead = leadMillis();
+        greatestLeadMillis = Math.max(greatestLeadMillis, lead);
         if (now > endOfRound) {
-            endOfRound = schedule.endOfRound(now);
+            // A pending timer was set by the clock as it was before a setback, so the round counts from that time.
+            endOfRound = schedule.endOfRound(now + greatestLeadMillis - lead);
             previousGreatestLeadMillis = greatestLeadMillis;
             greatestLeadMillis = lead;
         }
-        greatestLeadMillis = Math.max(greatestLeadMillis, lead);
         return Math.max(previousGreatestLeadMillis, greatestLeadMillis) - lead;
     }
 
