@@ -220,6 +220,13 @@
           <version>6.0.0</version>
           <scope>test</scope>
         </dependency>
+        <!-- Before the coroutines, so that its newer Kotlin library is selected. -->
+        <dependency>
+          <groupId>io.mockk</groupId>
+          <artifactId>mockk-jvm</artifactId>
+          <version>1.14.12</version>
+          <scope>test</scope>
+        </dependency>
         <dependency>
           <groupId>org.jetbrains.kotlinx</groupId>
           <artifactId>kotlinx-coroutines-core-jvm</artifactId>
