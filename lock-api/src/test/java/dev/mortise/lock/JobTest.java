@@ -7,8 +7,10 @@ import java.time.Duration;
 import java.time.Instant;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 
-/** Pauses and intervals of jobs. */
+/** Pauses, intervals and leases of jobs. */
+@ExtendWith(QuietLog.class)
 class JobTest {
     private final VirtualTime time = new VirtualTime();
     private final InMemoryBackend store = new InMemoryBackend(time);
@@ -76,6 +78,44 @@ class JobTest {
                 }))
                 .isInstanceOf(LeaseLostException.class);
         assertThat(job.mark()).isEmpty();
+    }
+
+    @Test
+    void aBodyThatClosesItsLeaseBeforeTheMarkIsWarnedAndCanLockTheNameAgain() throws Exception {
+        LockBody<InterruptedException> closing = lease -> {
+            lease.close();
+            client.lock(lease.name()).tryAcquire().orElseThrow().close();
+        };
+        try (LogLines log = new LogLines()) {
+            assertThat(client.job("slot").untilDone(time.wallClock(), Duration.ZERO, closing))
+                    .isEqualTo(Outcome.RAN);
+            assertThat(client.job("interval").untilDoneEvery(Duration.ofHours(1), Duration.ZERO, closing))
+                    .isEqualTo(Outcome.RAN);
+            assertThat(log.containing("leave the lease open"))
+                    .satisfiesExactly(
+                            line -> assertThat(line).startsWith("WARNING job 'slot'"),
+                            line -> assertThat(line).startsWith("WARNING job 'interval'"));
+        }
+        assertThat(client.job("slot").mark()).isPresent();
+        assertThat(client.job("interval").mark()).isPresent();
+    }
+
+    @Test
+    void aLeaseThatIsLeftOpenOrLostOrClosedAfterTheMarkGetsNoWarning() throws Exception {
+        Instant slot = time.wallClock();
+        Duration limit = Duration.ofMinutes(2);
+        try (LogLines log = new LogLines()) {
+            assertThat(client.job("open").untilDone(slot, Duration.ZERO, lease -> {}))
+                    .isEqualTo(Outcome.RAN);
+            assertThat(client.job("marked").atMostOnce(slot, Duration.ZERO, Lease::close))
+                    .isEqualTo(Outcome.RAN);
+            assertThatThrownBy(() -> client.job("lost").holdAtMost(limit).untilDone(slot, Duration.ZERO, lease -> {
+                        time.advance(limit);
+                        lease.close();
+                    }))
+                    .isInstanceOf(LeaseLostException.class);
+            assertThat(log.containing("leave the lease open")).isEmpty();
+        }
     }
 
     @Test
