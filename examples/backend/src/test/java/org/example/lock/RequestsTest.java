@@ -9,7 +9,10 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import java.time.Duration;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
@@ -34,6 +37,27 @@ class RequestsTest {
             LockStoreException failure = assertThrows(
                     LockStoreException.class, () -> locks.lock("forbidden").tryAcquire());
             assertFalse(failure.isTransient());
+        }
+    }
+
+    /** JDK 17 runs queued tasks only in the common pool, so this test can fail only on a later JDK, such as 25. */
+    @Test
+    void aCallInAForkJoinPoolRunsNoOtherTask() throws Exception {
+        ForkJoinPool pool = new ForkJoinPool(1);
+        try (H2Store store = H2Store.start();
+                LockClient locks = LockClient.connect(store.uri().orElseThrow())) {
+            Callable<Boolean> runsQueuedTask = () -> {
+                CompletableFuture<Void> queued = CompletableFuture.runAsync(() -> {}, pool);
+                for (int i = 0; i < 20; i++) {
+                    locks.lock("invoice-42").acquire().close();
+                }
+                return queued.isDone();
+            };
+            FutureTask<Boolean> result = new FutureTask<>(runsQueuedTask);
+            pool.execute(result);
+            assertFalse(result.get(1, TimeUnit.MINUTES));
+        } finally {
+            pool.shutdownNow();
         }
     }
 

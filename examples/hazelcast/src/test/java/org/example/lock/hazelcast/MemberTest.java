@@ -1,6 +1,7 @@
 package org.example.lock.hazelcast;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -15,6 +16,11 @@ import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
 /** Tests the backend in an application that is itself a member of the cluster. */
@@ -44,6 +50,28 @@ class MemberTest {
                 assertTrue(next.token() > lease.token());
             }
         } finally {
+            hazelcast.getLifecycleService().terminate();
+        }
+    }
+
+    /** JDK 17 runs queued tasks only in the common pool, so this test can fail only on a later JDK, such as 25. */
+    @Test
+    void aCallInAForkJoinPoolRunsNoOtherTask() throws Exception {
+        HazelcastInstance hazelcast = member(HazelcastLocks.configure(new Config()));
+        ForkJoinPool pool = new ForkJoinPool(1);
+        try (LockClient locks = LockClient.builder(HazelcastLocks.over(hazelcast)).build()) {
+            Callable<Boolean> runsQueuedTask = () -> {
+                CompletableFuture<Void> queued = CompletableFuture.runAsync(() -> {}, pool);
+                for (int i = 0; i < 20; i++) {
+                    locks.lock("invoice-42").acquire().close();
+                }
+                return queued.isDone();
+            };
+            FutureTask<Boolean> result = new FutureTask<>(runsQueuedTask);
+            pool.execute(result);
+            assertFalse(result.get(1, TimeUnit.MINUTES));
+        } finally {
+            pool.shutdownNow();
             hazelcast.getLifecycleService().terminate();
         }
     }
