@@ -1,6 +1,7 @@
 package dev.mortise.lock.spring.internal.call;
 
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.internal.Futures;
 import dev.mortise.lock.spring.Locked;
 import java.time.Duration;
 import java.util.Arrays;
@@ -105,6 +106,6 @@ public final class RunningCalls implements ApplicationListener<ContextClosedEven
         Duration limit = Binder.get(context.getEnvironment())
                 .bind("spring.lifecycle.timeout-per-shutdown-phase", Duration.class)
                 .orElseGet(() -> Duration.ofSeconds(30));
-        drain().completeOnTimeout(null, limit.toMillis(), TimeUnit.MILLISECONDS).join();
+        Futures.join(drain().completeOnTimeout(null, limit.toMillis(), TimeUnit.MILLISECONDS));
     }
 }

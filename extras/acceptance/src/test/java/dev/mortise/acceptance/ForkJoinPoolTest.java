@@ -1,0 +1,139 @@
+package dev.mortise.acceptance;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import dev.mortise.lock.ChildJvm;
+import dev.mortise.lock.InCi;
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockClient;
+import dev.mortise.lock.RealTime;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicIntegerArray;
+import java.util.concurrent.locks.Lock;
+import java.util.stream.IntStream;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Lock calls in the common pool. They run in a child JVM, because JDK 17 does not use that pool on two cores. */
+@RealTime
+class ForkJoinPoolTest {
+    private static final int PARALLELISM = 3;
+    private static final Duration LIMIT = Duration.ofSeconds(90);
+
+    @ParameterizedTest
+    @InCi("a task that runs inside a lock call can re-enter the caller's lock")
+    @ValueSource(strings = {"etcd", "zookeeper", "redlock", "mongodb", "jdbc"})
+    void noTaskBeginsInsideAnother(String kind) throws Exception {
+        assertThat(outputOf(Deposits.class, kind)).contains("booked 120 deposits");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"etcd", "zookeeper", "jdbc"})
+    void aHolderCanReleaseInThePoolWhileAllItsThreadsWait(String kind) throws Exception {
+        assertThat(outputOf(AsyncHolder.class, kind)).contains("every waiter got its lock");
+    }
+
+    private static String outputOf(Class<?> program, String kind) throws Exception {
+        List<String> options = List.of("-Djava.util.concurrent.ForkJoinPool.common.parallelism=" + PARALLELISM);
+        try (LiveBackend store = LiveBackend.start(kind);
+                ChildJvm child = ChildJvm.start(options, program, store.uri())) {
+            assertThat(child.finish(LIMIT)).as("%s", child.output()).isZero();
+            return child.output();
+        }
+    }
+
+    private static LockClient connect(String uri) {
+        return LockClient.connect(uri, Map.of("call-timeout", "7s"));
+    }
+
+    /**
+     * A task of the pool starts 120 deposits. Each takes a second lock between its read and its write. Neighbours have one
+     * account and different clients, because etcd's backend waits for a future only while the store queues it.
+     */
+    static final class Deposits {
+        private static final int ITEMS = 120;
+        private static final int ACCOUNTS = 8;
+        private static final ThreadLocal<Boolean> IN_TASK = ThreadLocal.withInitial(() -> false);
+        private static final AtomicIntegerArray BALANCES = new AtomicIntegerArray(ACCOUNTS);
+
+        private Deposits() {}
+
+        public static void main(String[] args) {
+            try (LockClient one = connect(args[0]);
+                    LockClient two = connect(args[0])) {
+                CompletableFuture.supplyAsync(() -> IntStream.range(0, ITEMS)
+                                .mapToObj(item ->
+                                        CompletableFuture.runAsync(() -> deposit(item % 2 == 0 ? one : two, item)))
+                                .toArray(CompletableFuture<?>[]::new))
+                        .thenCompose(CompletableFuture::allOf)
+                        .join();
+            }
+            System.out.println(
+                    "booked " + IntStream.range(0, ACCOUNTS).map(BALANCES::get).sum() + " deposits");
+        }
+
+        private static void deposit(LockClient locks, int item) {
+            if (IN_TASK.get()) {
+                new AssertionError("item " + item + " began inside another").printStackTrace();
+                Runtime.getRuntime().halt(1); // The program would often hang.
+            }
+            IN_TASK.set(true);
+            int account = item / 2 % ACCOUNTS;
+            under(locks.lock("account-" + account).asLock(), () -> {
+                int balance = BALANCES.get(account);
+                under(locks.lock("item-" + item).asLock(), () -> BALANCES.set(account, balance + 1));
+            });
+            IN_TASK.remove();
+        }
+
+        private static void under(Lock lock, Runnable work) {
+            lock.lock();
+            try {
+                work.run();
+            } finally {
+                lock.unlock();
+            }
+        }
+    }
+
+    /** Each thread of the pool waits for a lock, and the holder needs a further thread to release them. */
+    static final class AsyncHolder {
+        private AsyncHolder() {}
+
+        public static void main(String[] args) throws InterruptedException {
+            try (LockClient holder = connect(args[0]);
+                    LockClient locks = connect(args[0])) {
+                List<Lease> held = new ArrayList<>();
+                for (int i = 0; i < PARALLELISM; i++) {
+                    held.add(holder.lock("name-" + i).acquire());
+                }
+                CompletableFuture<Void> work = new CompletableFuture<>();
+                CompletableFuture<Void> released = work.thenRunAsync(() -> held.forEach(Lease::close));
+
+                List<Thread> waiters = new CopyOnWriteArrayList<>();
+                List<CompletableFuture<Void>> waits = held.stream()
+                        .map(lease -> CompletableFuture.runAsync(() -> {
+                            waiters.add(Thread.currentThread());
+                            Lock lock = locks.lock(lease.name()).asLock();
+                            lock.lock();
+                            lock.unlock();
+                        }))
+                        .toList();
+                await().atMost(LIMIT)
+                        .until(() -> waiters.size() == PARALLELISM
+                                && waiters.stream().noneMatch(thread -> thread.getState() == Thread.State.RUNNABLE));
+
+                work.complete(null);
+                released.join();
+                waits.forEach(CompletableFuture::join);
+            }
+            System.out.println("every waiter got its lock");
+        }
+    }
+}
