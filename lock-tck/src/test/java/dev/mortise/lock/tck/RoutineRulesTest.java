@@ -18,6 +18,7 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Tests chapter 8 on a model. {@link WrongBackendsTest} shows that each rule detects its bug. */
@@ -39,6 +40,17 @@ class RoutineRulesTest {
     void correctBackendPasses(Rule rule) throws Exception {
         RuleResult result = judge(null, rule);
         assertThat(result.status()).as(result.message()).isEqualTo(RuleResult.Status.PASSED);
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "TRUSTS_IDLE_CONNECTIONS, A later call succeeded within",
+        "KEEPS_SILENT_CONNECTION, No later call succeeded within"
+    })
+    void aFailureOverDroppedConnectionsSaysWhetherALaterCallSucceeded(Wrong wrong, String words) throws Exception {
+        RuleResult result = judge(wrong, Rule.R8_5);
+        assertThat(result.status()).isEqualTo(RuleResult.Status.FAILED);
+        assertThat(result.message()).contains("tryAcquire() over dropped connections failed", words);
     }
 
     @Test

@@ -122,7 +122,9 @@ final class RoutineStore implements Store, Faults {
                 if (echoes()) {
                     return;
                 }
-                close();
+                if (wrong != Wrong.KEEPS_SILENT_CONNECTION) {
+                    close();
+                }
             }
             throw wrong == Wrong.OUTAGE_IS_PERMANENT
                     ? LockStoreException.permanentFailure("model", "no response", "retry", false, null)
