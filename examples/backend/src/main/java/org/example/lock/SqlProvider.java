@@ -27,6 +27,11 @@ public final class SqlProvider implements BackendProvider {
 
     @Override
     public LockBackend open(StoreUri uri, BackendContext context) {
+        // H2 reads the text after a semicolon as settings. One can be a password, so this error omits the URI.
+        if (uri.path().contains(";")) {
+            throw new IllegalArgumentException(
+                    "the path must not contain ';': give only the database, as in sample://user:password@host:9092/database");
+        }
         if (uri.hosts().size() != 1) {
             throw new IllegalArgumentException("give one server, as in sample://host:9092/database: " + uri);
         }
