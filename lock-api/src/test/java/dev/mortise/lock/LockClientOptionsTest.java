@@ -184,13 +184,13 @@ class LockClientOptionsTest {
                 Map.of(),
                 "lease PT7S",
                 "four call timeouts of PT2S",
-                "call-timeout");
+                "use a longer lease, or set the option call-timeout");
         assertThat(callTimeout("quorum://h?lease=8s&call-timeout=2s", Map.of())).isEqualTo(Duration.ofSeconds(2));
         try (LockClient client = builder().build()) {
             assertThatThrownBy(() ->
                             client.lock("n").withLease(Duration.ofSeconds(1).minusNanos(1)))
                     .isInstanceOf(IllegalArgumentException.class)
-                    .hasMessageContaining("four call timeouts");
+                    .hasMessageContainingAll("four call timeouts", "1 s is enough");
             assertThat(client.lock("n").withLease(Duration.ofSeconds(1))).isNotNull();
         }
     }

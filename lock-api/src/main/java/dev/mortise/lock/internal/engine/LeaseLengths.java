@@ -10,10 +10,14 @@ public final class LeaseLengths {
 
     /** Requires a lease long enough for a failed renewal, which is sent after a third of it, to be retried. */
     public static void requireRetries(Duration lease, Duration callTimeout) {
+        requireRetries(lease, callTimeout, "a longer lease");
+    }
+
+    private static void requireRetries(Duration lease, Duration callTimeout, String betterLease) {
         if (lease.dividedBy(4).compareTo(callTimeout) < 0) {
             throw new IllegalArgumentException(
                     "lease " + lease + " is shorter than four call timeouts of " + callTimeout
-                            + ", which leaves no time to retry a renewal; use a longer lease, or set the"
+                            + ", which leaves no time to retry a renewal; use " + betterLease + ", or set the"
                             + " option call-timeout to at most "
                             + lease.dividedBy(4));
         }
@@ -28,7 +32,7 @@ public final class LeaseLengths {
                     "lease " + asked + " is longer than " + store + " allows: " + guarantees.longestLease());
         }
         if (asked.toSeconds() < 1) {
-            requireRetries(asked, callTimeout);
+            requireRetries(asked, callTimeout, "a longer lease (1 s is enough)");
         }
         return fit(asked, guarantees);
     }
