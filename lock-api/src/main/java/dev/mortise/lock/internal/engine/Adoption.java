@@ -38,9 +38,8 @@ final class Adoption {
             if (context.isClosed()) {
                 throw context.closedException();
             }
-            // Concurrent calls would adopt with the same heir, and the store would grant that one claim to each. A
-            // second
-            // thread therefore sends nothing: it shares the first thread's failure, or gets an empty result.
+            // Concurrent calls would adopt with the same heir, and the store would grant that one claim to each.
+            // A second thread therefore sends nothing: it shares the first thread's failure, or gets an empty result.
             CompletableFuture<Optional<Lease>> first = running.get(ticketText);
             done = first == null
                     ? start(ticket, ticketText, options, newOwner, here)

@@ -33,8 +33,8 @@ final class CronSchedule {
     static void requireCron(boolean isCron) {
         LockedMethod.require(
                 isCron,
-                "\"cron\" needs @Scheduled(cron = ...) on the same method, and no other kind of schedule;"
-                        + " add that, or give an interval such as 55m");
+                "\"cron\" needs @Scheduled(cron = ...) on the same method, and no fixed rate or delay;"
+                        + " change the schedule, or give an interval such as 55m");
     }
 
     private static Optional<CronTrigger> triggerOf(Scheduled scheduled, StringValueResolver values) {
