@@ -60,7 +60,8 @@ class MixedReleaseTest {
             "5113e53a",
             "bd01a0ae",
             "6ae288a5",
-            "60194981");
+            "60194981",
+            "e3466ced");
 
     enum Kind {
         SQLITE,
