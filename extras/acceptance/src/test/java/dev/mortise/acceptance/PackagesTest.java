@@ -10,6 +10,8 @@ import java.util.List;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import java.util.zip.ZipEntry;
+import java.util.zip.ZipFile;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -88,6 +90,32 @@ class PackagesTest {
                         .distinct())
                 .as(jars.toString())
                 .hasSize(1);
+    }
+
+    /** The SDK has Netty 4.1, whose classes are divided among the jars differently than those of 4.2. */
+    @Test
+    void besideTheAwsSdkNoClassIsInTwoNettyJars() throws Exception {
+        Path project = project("aws", List.of("lock-etcd"));
+        Path pom = project.resolve("pom.xml");
+        String sqs = "<dependency><groupId>software.amazon.awssdk</groupId><artifactId>sqs</artifactId>"
+                + "<version>2.59.7</version></dependency>";
+        Files.writeString(pom, Files.readString(pom).replace("<dependencies>", "<dependencies>" + sqs));
+        maven.run(project, "dependency:copy-dependencies", "-DincludeGroupIds=io.netty");
+
+        List<String> classes = new ArrayList<>();
+        try (Stream<Path> jars = Files.list(project.resolve("target/dependency"))) {
+            for (Path jar : jars.toList()) {
+                try (ZipFile zip = new ZipFile(jar.toFile())) {
+                    zip.stream()
+                            .map(ZipEntry::getName)
+                            .filter(name -> name.startsWith("io/netty/") && name.endsWith(".class"))
+                            .forEach(classes::add);
+                }
+            }
+        }
+        assertThat(classes)
+                .contains("io/netty/handler/codec/ByteToMessageDecoder.class")
+                .doesNotHaveDuplicates();
     }
 
     @ParameterizedTest
