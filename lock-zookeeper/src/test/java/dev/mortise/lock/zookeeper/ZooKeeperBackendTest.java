@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.Lease;
+import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
@@ -377,6 +379,30 @@ class ZooKeeperBackendTest {
                     .until(() -> !backend.release(held.claim()));
             assertThat(backend.renew(List.of(held)).ended()).containsExactly(held);
             await().atMost(LONGEST).until(() -> contents(backend).startsWith("claims 0,"));
+        }
+    }
+
+    @Test
+    @RealTime
+    void theErrorAfterALossOfDataHasARemedyThatKeepsTokensGrowing() throws Exception {
+        try (ZooKeeperServer server = new ZooKeeperServer()) {
+            String uri = "zookeeper://" + server.connectString() + "/shop";
+            long before;
+            try (LockClient locks = LockClient.connect(uri)) {
+                before = locks.lock("a").call(Lease::token);
+                server.kill();
+                server.loseData();
+                server.start();
+                await().atMost(LONGEST)
+                        .untilAsserted(
+                                () -> assertThatThrownBy(() -> locks.lock("a").tryRun(lease -> {}))
+                                        .isInstanceOf(LockStoreException.class)
+                                        .hasMessageContainingAll("stop all clients", "next token-epoch"));
+            }
+            try (LockClient locks = LockClient.connect(uri + "?token-epoch=1")) {
+                long after = locks.lock("a").call(Lease::token);
+                assertThat(after).isGreaterThan(before);
+            }
         }
     }
 
