@@ -127,6 +127,12 @@ class PackagesTest {
         guide.runDeposit();
     }
 
+    @ParameterizedTest
+    @FieldSource("dev.mortise.acceptance.OutsideBuild#BOOT_VERSIONS")
+    void theReadmesJobRunsInATestWithAMockedScheduler(String boot) throws Exception {
+        new SpringGuide(maven, folder, boot).testWithMockedScheduler(block("README.md", "java", 3));
+    }
+
     @Test
     void aShadedJarFindsEveryStore() throws Exception {
         Path project = project(

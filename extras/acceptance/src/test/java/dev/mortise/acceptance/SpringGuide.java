@@ -24,8 +24,14 @@ record SpringGuide(PrivateMaven maven, Path folder, String boot) {
     }
 
     private String build(String heading, String exclusions) throws Exception {
-        Path project = Files.createTempDirectory(folder, "guide");
         String dependencies = block(heading, "xml").replaceFirst("</dependency>", exclusions + "$0");
+        Path project = project(dependencies, block(heading, "properties"), block(heading, "java"));
+        maven.run(project, "-Dmaven.test.skip", "package");
+        return project.resolve("target/outside-1.jar").toString();
+    }
+
+    private Path project(String dependencies, String properties, String source) throws IOException {
+        Path project = Files.createTempDirectory(folder, "guide");
         Files.writeString(
                 project.resolve("pom.xml"),
                 Files.readString(Path.of("src/test/resources/outside-pom.xml"))
@@ -34,13 +40,28 @@ record SpringGuide(PrivateMaven maven, Path folder, String boot) {
                                 "(?s)<dependencyManagement>.*<!-- DEPENDENCIES -->", "<dependencies>" + dependencies));
         Path main = project.resolve("src/main");
         Files.writeString(
-                Files.createDirectories(main.resolve("resources")).resolve("application.properties"),
-                block(heading, "properties"));
+                Files.createDirectories(main.resolve("resources")).resolve("application.properties"), properties);
         Files.writeString(
-                Files.createDirectories(main.resolve("java/com/example/demo")).resolve("DemoApplication.java"),
-                block(heading, "java"));
-        maven.run(project, "-Dmaven.test.skip", "package");
-        return project.resolve("target/outside-1.jar").toString();
+                Files.createDirectories(main.resolve("java/com/example/demo")).resolve("DemoApplication.java"), source);
+        return project;
+    }
+
+    /** Replaces the job of the first sample with the given method, and runs the user's test {@code MockedSchedulerTest}. */
+    void testWithMockedScheduler(String job) throws Exception {
+        String heading = "An hourly job";
+        String testStarter = "<dependency><groupId>org.springframework.boot</groupId>"
+                + "<artifactId>spring-boot-starter-test</artifactId><scope>test</scope></dependency>";
+        String source = block(heading, "java").split("class Reports", 2)[0] + "class Reports {" + job + "}";
+        Path project = project(block(heading, "xml") + testStarter, block(heading, "properties"), source);
+        Files.copy(
+                Path.of("src/test/resources/MockedSchedulerTest.java"),
+                Files.createDirectories(project.resolve("src/test/java/com/example/demo"))
+                        .resolve("MockedSchedulerTest.java"));
+        try (RedisServer redis = new RedisServer();
+                LockClient other = LockClient.connect("redis://127.0.0.1:" + redis.port())) {
+            maven.run(project, "-Dspring.data.redis.port=" + redis.port(), "test");
+            assertThat(other.job("report").mark()).isPresent();
+        }
     }
 
     void runJob(String exclusions) throws Exception {
