@@ -68,11 +68,13 @@ class PostgresCrashTest {
                                 Optional<Grant> grant =
                                         client.acquire(claim, Duration.ZERO).grant();
                                 if (grant.isEmpty()) {
-                                    // An earlier acquire took effect after its release, so release it again.
+                                    // An earlier acquire took effect after its release, or the crash has undone a
+                                    // release that did not wait for the disk. So release those claims again.
                                     assertThat(unknown).isNotEmpty();
                                     unknown.forEach(client::release);
                                     continue;
                                 }
+                                unknown.add(claim);
                                 long token = grant.get().token();
                                 assertThat(token).isGreaterThan(last.getOrDefault(name, 0L));
                                 last.put(name, token);
@@ -92,7 +94,8 @@ class PostgresCrashTest {
                         return null;
                     }));
                 }
-                await().pollInterval(Duration.ofMillis(2)).until(() -> grants.get() > 10);
+                // One thread can get ten grants while the others still log in.
+                await().pollInterval(Duration.ofMillis(2)).until(() -> grants.get() > 10 && last.size() == 3);
                 server.kill();
                 server.start();
                 stop.set(true);
@@ -104,7 +107,6 @@ class PostgresCrashTest {
         } finally {
             threads.shutdownNow();
         }
-        assertThat(last).hasSize(3);
     }
 
     /**
