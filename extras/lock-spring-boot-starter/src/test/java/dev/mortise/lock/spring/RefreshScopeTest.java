@@ -43,6 +43,7 @@ import org.springframework.cloud.context.config.annotation.RefreshScope;
 import org.springframework.cloud.context.refresh.ContextRefresher;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
+import org.springframework.core.env.Environment;
 
 /** {@code mortise.data-source} on a pool that Spring Cloud replaces at each refresh. */
 @RealTime
@@ -83,7 +84,9 @@ class RefreshScopeTest extends Applications {
         JDBC_URL,
         DATA_SOURCE_CLASS,
         /** HikariCP then ignores the URL. */
-        DATA_SOURCE_CLASS_BESIDE_A_URL
+        DATA_SOURCE_CLASS_BESIDE_A_URL,
+        /** The application gives the pool the driver's own {@code DataSource}. */
+        DATA_SOURCE_OBJECT
     }
 
     static class PoolBean {
@@ -102,6 +105,19 @@ class RefreshScopeTest extends Applications {
         @ConfigurationProperties("pool")
         DataSource dataSource() {
             return newPool();
+        }
+    }
+
+    static class ObjectBean {
+        @Bean
+        @RefreshScope
+        @ConfigurationProperties("pool")
+        HikariDataSource dataSource(Environment settings) {
+            RecordingDataSource server = new RecordingDataSource();
+            server.setUrl(settings.getRequiredProperty("server"));
+            HikariDataSource pool = newPool();
+            pool.setDataSource(server);
+            return pool;
         }
     }
 
@@ -159,6 +175,10 @@ class RefreshScopeTest extends Applications {
             set("pool.driver-class-name", RecordingDriver.class.getName());
             set("pool.jdbc-url", server.url());
             return;
+        } else if (address == Address.DATA_SOURCE_OBJECT) {
+            poolBean = ObjectBean.class;
+            set("server", server.url());
+            return;
         }
         set("pool.data-source-class-name", RecordingDataSource.class.getName());
         set("pool.data-source-properties.url", server.url());
@@ -207,7 +227,7 @@ class RefreshScopeTest extends Applications {
     }
 
     @ParameterizedTest
-    @EnumSource(names = {"JDBC_URL", "DATA_SOURCE_CLASS"})
+    @EnumSource(names = {"JDBC_URL", "DATA_SOURCE_CLASS", "DATA_SOURCE_OBJECT"})
     void theLocksFollowEachNewPassword(Address address) throws IOException {
         pointAt(SERVER, address);
         ConfigurableApplicationContext refreshed = instance();
