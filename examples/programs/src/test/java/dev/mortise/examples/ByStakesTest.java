@@ -39,8 +39,8 @@ class ByStakesTest extends Programs {
     void eachLevelGetsTheWeakestStoreAndNoFallback() throws IOException {
         String down = "127.0.0.1:" + Ports.free();
         assertThat(output("--store", "zookeeper://app:hunter2@" + down, "--store=" + sqlite(), "--store", redis()))
-                .containsPattern("LOW .*redis://")
-                .containsPattern("MEDIUM .*jdbc:sqlite")
+                .contains("LOW locks in redis://")
+                .containsPattern("MEDIUM none: .*jdbc:sqlite.* excludes no process on another machine")
                 .containsPattern("HIGH none: .*" + down)
                 .doesNotContain("hunter2");
     }
