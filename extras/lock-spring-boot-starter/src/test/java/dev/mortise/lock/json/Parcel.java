@@ -20,8 +20,16 @@ public class Parcel {
     @JdbcTypeCode(SqlTypes.JSON)
     public Size size = new Size();
 
+    @JdbcTypeCode(SqlTypes.JSON)
+    public Postage postage = new Postage();
+
     @ManyToOne(fetch = FetchType.LAZY)
     public Customer customer;
+
+    /** Has no {@code equals}. */
+    public static class Postage {
+        public long cents;
+    }
 
     @Embeddable
     public static class Size {
