@@ -33,6 +33,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.postgresql.ds.PGSimpleDataSource;
 import org.springframework.beans.factory.BeanCreationException;
+import org.springframework.beans.factory.DisposableBean;
 import org.springframework.boot.WebApplicationType;
 import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
 import org.springframework.boot.autoconfigure.aop.AopAutoConfiguration;
@@ -44,6 +45,7 @@ import org.springframework.cloud.context.refresh.ContextRefresher;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.core.env.Environment;
+import org.springframework.jdbc.datasource.DelegatingDataSource;
 
 /** {@code mortise.data-source} on a pool that Spring Cloud replaces at each refresh. */
 @RealTime
@@ -86,7 +88,9 @@ class RefreshScopeTest extends Applications {
         /** HikariCP then ignores the URL. */
         DATA_SOURCE_CLASS_BESIDE_A_URL,
         /** The application gives the pool the driver's own {@code DataSource}. */
-        DATA_SOURCE_OBJECT
+        DATA_SOURCE_OBJECT,
+        /** The same behind a wrapper that shows no URL. */
+        WRAPPED_OBJECT
     }
 
     static class PoolBean {
@@ -95,6 +99,14 @@ class RefreshScopeTest extends Applications {
         @ConfigurationProperties("pool")
         HikariDataSource dataSource() {
             return newPool();
+        }
+    }
+
+    static class WithBuffer extends PoolBean {
+        @Bean
+        @RefreshScope
+        DisposableBean buffer(Account account) {
+            return account::deposit;
         }
     }
 
@@ -116,7 +128,7 @@ class RefreshScopeTest extends Applications {
             RecordingDataSource server = new RecordingDataSource();
             server.setUrl(settings.getRequiredProperty("server"));
             HikariDataSource pool = newPool();
-            pool.setDataSource(server);
+            pool.setDataSource(settings.containsProperty("wrapped") ? new DelegatingDataSource(server) : server);
             return pool;
         }
     }
@@ -175,7 +187,10 @@ class RefreshScopeTest extends Applications {
             set("pool.driver-class-name", RecordingDriver.class.getName());
             set("pool.jdbc-url", server.url());
             return;
-        } else if (address == Address.DATA_SOURCE_OBJECT) {
+        } else if (address == Address.DATA_SOURCE_OBJECT || address == Address.WRAPPED_OBJECT) {
+            if (address == Address.WRAPPED_OBJECT) {
+                set("wrapped", "true");
+            }
             poolBean = ObjectBean.class;
             set("server", server.url());
             return;
@@ -227,7 +242,7 @@ class RefreshScopeTest extends Applications {
     }
 
     @ParameterizedTest
-    @EnumSource(names = {"JDBC_URL", "DATA_SOURCE_CLASS", "DATA_SOURCE_OBJECT"})
+    @EnumSource(names = {"JDBC_URL", "DATA_SOURCE_CLASS", "DATA_SOURCE_OBJECT", "WRAPPED_OBJECT"})
     void theLocksFollowEachNewPassword(Address address) throws IOException {
         pointAt(SERVER, address);
         ConfigurableApplicationContext refreshed = instance();
@@ -303,6 +318,17 @@ class RefreshScopeTest extends Applications {
         pointAt(SERVER, Address.JDBC_URL);
         ConfigurableApplicationContext refreshed = instance();
         set("pool.jdbc-url", SERVER.url() + "?ApplicationName=shop");
+        rotate(refreshed, "second");
+        endTheSessions();
+
+        assertNoDepositIsLost(refreshed, instance());
+    }
+
+    @Test
+    void aNewPropertyOfTheDriverIsNoOtherDatabase() throws IOException {
+        pointAt(SERVER, Address.DATA_SOURCE_CLASS);
+        ConfigurableApplicationContext refreshed = instance();
+        set("pool.data-source-properties.socketTimeout", "30");
         rotate(refreshed, "second");
         endTheSessions();
 
@@ -416,6 +442,18 @@ class RefreshScopeTest extends Applications {
 
         assertThat(POOLS).singleElement().matches(HikariDataSource::isClosed);
         assertThat(instance().getBean(LockClient.class).holder("account")).isEmpty();
+    }
+
+    @Test
+    void aScopedBeanCanLockWhenItIsDestroyedAtShutdown() throws IOException {
+        poolBean = WithBuffer.class;
+        pointAt(SERVER, Address.JDBC_URL);
+        ConfigurableApplicationContext stopped = instance();
+        assertThat(stopped.getBean("scopedTarget.buffer")).isNotNull();
+        stopped.close();
+
+        assertThat(balance()).isOne();
+        assertThat(POOLS).singleElement().matches(HikariDataSource::isClosed);
     }
 
     private static List<String> threadsSince(Set<Thread> before) {
