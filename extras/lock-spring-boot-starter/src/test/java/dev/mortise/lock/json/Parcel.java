@@ -6,6 +6,8 @@ import jakarta.persistence.Entity;
 import jakarta.persistence.FetchType;
 import jakarta.persistence.Id;
 import jakarta.persistence.ManyToOne;
+import java.util.HashSet;
+import java.util.Set;
 import org.hibernate.annotations.JdbcTypeCode;
 import org.hibernate.type.SqlTypes;
 
@@ -22,6 +24,9 @@ public class Parcel {
 
     @JdbcTypeCode(SqlTypes.JSON)
     public Postage postage = new Postage();
+
+    @JdbcTypeCode(SqlTypes.JSON)
+    public Set<Postage> surcharges = new HashSet<>();
 
     @ManyToOne(fetch = FetchType.LAZY)
     public Customer customer;
