@@ -1,6 +1,9 @@
 package dev.mortise.lock;
 
-/** None of the stores is strong enough for the stakes. The message says what each of them lacks. */
+/**
+ * No store is strong enough for the stakes, or the chosen one lacks hand-over, or is local beside a networked one. The
+ * message says which.
+ */
 public final class StakesNotMetException extends LockException {
     private static final long serialVersionUID = 1;
 
