@@ -32,6 +32,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.postgresql.ds.PGSimpleDataSource;
+import org.springframework.aop.framework.ProxyFactory;
+import org.springframework.aop.target.SingletonTargetSource;
 import org.springframework.beans.factory.BeanCreationException;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.boot.WebApplicationType;
@@ -89,7 +91,7 @@ class RefreshScopeTest extends Applications {
         DATA_SOURCE_CLASS_BESIDE_A_URL,
         /** The application gives the pool the driver's own {@code DataSource}. */
         DATA_SOURCE_OBJECT,
-        /** The same behind a wrapper that shows no URL. */
+        /** The same behind Spring's wrapper. */
         WRAPPED_OBJECT
     }
 
@@ -128,7 +130,12 @@ class RefreshScopeTest extends Applications {
             RecordingDataSource server = new RecordingDataSource();
             server.setUrl(settings.getRequiredProperty("server"));
             HikariDataSource pool = newPool();
-            pool.setDataSource(settings.containsProperty("wrapped") ? new DelegatingDataSource(server) : server);
+            pool.setDataSource(
+                    switch (settings.getProperty("wrapped", "no")) {
+                        case "no" -> server;
+                        case "opaque" -> ProxyFactory.getProxy(DataSource.class, new SingletonTargetSource(server));
+                        default -> new DelegatingDataSource(server);
+                    });
             return pool;
         }
     }
@@ -333,6 +340,18 @@ class RefreshScopeTest extends Applications {
         endTheSessions();
 
         assertNoDepositIsLost(refreshed, instance());
+    }
+
+    @Test
+    void aNewInnerDataSourceThatShowsNoUrlCountsAsAMove() throws IOException {
+        pointAt(SERVER, Address.DATA_SOURCE_OBJECT);
+        set("wrapped", "opaque");
+        ConfigurableApplicationContext refreshed = instance();
+        assertNoDepositIsLost(refreshed);
+        move(refreshed, Address.DATA_SOURCE_OBJECT);
+
+        assertThatThrownBy(refreshed.getBean(Account.class)::deposit)
+                .hasMessageContainingAll("shows no URL", "Restart the application");
     }
 
     private void move(ConfigurableApplicationContext instance, Address address) throws IOException {
