@@ -25,7 +25,7 @@ public record CallFrame(
     }
 
     /** The leases of all enclosing methods. */
-    static List<Lease> allLeases() {
+    public static List<Lease> allLeases() {
         List<Lease> all = new ArrayList<>();
         for (CallFrame frame = INNERMOST.get(); frame != null; frame = frame.caller()) {
             all.addAll(frame.leases());
@@ -37,7 +37,7 @@ public record CallFrame(
         enter(declaredName, leases, Nanos.FOREVER);
     }
 
-    static CallFrame enter(String declaredName, List<Lease> leases, long limitNanos) {
+    public static CallFrame enter(String declaredName, List<Lease> leases, long limitNanos) {
         CallFrame caller = INNERMOST.get();
         Deadline limit =
                 caller == null ? Deadline.after(limitNanos) : caller.limit().part(limitNanos);

@@ -51,7 +51,7 @@ public final class RunningCalls implements ApplicationListener<ContextClosedEven
     }
 
     /** Tracks this thread's call until the returned action is given its work, and that has completed. */
-    Consumer<CompletableFuture<?>> beginCall() {
+    public Consumer<CompletableFuture<?>> beginCall() {
         Call call = new Call();
         calls.add(call);
         return work -> {
