@@ -2,6 +2,7 @@ package dev.mortise.lock.spring.internal.call;
 
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.spring.Locked;
+import dev.mortise.lock.spring.internal.CallFrame;
 import dev.mortise.lock.spring.internal.jpa.LostChanges;
 import java.util.ArrayList;
 import java.util.Collections;
