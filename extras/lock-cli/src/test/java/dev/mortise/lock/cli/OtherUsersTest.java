@@ -5,9 +5,12 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.cli.console.Failure;
+import dev.mortise.lock.redis.RedisServer;
+import dev.mortise.lock.tck.TcpProxy;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
@@ -15,11 +18,15 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** A database file in a folder that all users can write, such as {@code /var/lock}. Only its owner can write the file. */
+/**
+ * Runs as other users than root. A database file is in a folder that all users can write, such as {@code /var/lock}, and
+ * only its owner can write the file.
+ */
 @RealTime
 class OtherUsersTest extends CommandTest {
     private static final int OWNER = 61001;
     private static final int READER = 61002;
+    private static final int LIMITED = 61003;
 
     @BeforeEach
     void share() throws Exception {
@@ -29,8 +36,8 @@ class OtherUsersTest extends CommandTest {
         Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxrwxrwx"));
     }
 
-    private Mortise as(int user, String database, String arguments) throws Exception {
-        List<String> words = new ArrayList<>(List.of(
+    private static List<String> become(int user) {
+        return List.of(
                 "setpriv",
                 "--reuid=" + user,
                 "--regid=" + user,
@@ -38,7 +45,12 @@ class OtherUsersTest extends CommandTest {
                 // The class path may be in root's home. This capability allows no writes.
                 "--inh-caps=+dac_read_search",
                 "--ambient-caps=+dac_read_search",
-                "--securebits=+no_setuid_fixup",
+                "--securebits=+no_setuid_fixup");
+    }
+
+    private Mortise as(int user, String database, String arguments) throws Exception {
+        List<String> words = new ArrayList<>(become(user));
+        words.addAll(List.of(
                 "sh",
                 "-c",
                 "umask 022; exec \"$@\" " + arguments.replaceFirst(" |$", " -o lease=1m -o call-timeout=15s "),
@@ -77,5 +89,21 @@ class OtherUsersTest extends CommandTest {
         Mortise status = as(READER, "sqlite", "status job");
         assertThat(status.exit()).as(status.err()).isZero();
         assertThat(status.out()).contains("is held by");
+    }
+
+    /** A run looks for the 33 locks of a shared lock at once. The delay makes those reads overlap. */
+    @Test
+    void aUserWithFewThreadsRunsItsCommandOnRedis() throws Exception {
+        try (RedisServer server = new RedisServer();
+                TcpProxy proxy = new TcpProxy(server.port())) {
+            proxy.delayReplies(Duration.ofMillis(100));
+            List<String> words = new ArrayList<>(become(LIMITED));
+            words.addAll(List.of("prlimit", "--nproc=45"));
+            words.addAll(Mortise.words("run", "job", "-s", "redis://127.0.0.1:" + proxy.port(), "--", "echo", "ran"));
+            Mortise run =
+                    Mortise.start(folder, Mortise.builder(processes, folder).command(words));
+            assertThat(run.exit()).as(run.err()).isZero();
+            assertThat(run.out()).isEqualTo("ran\n");
+        }
     }
 }
