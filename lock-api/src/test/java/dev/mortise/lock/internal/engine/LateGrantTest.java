@@ -3,11 +3,13 @@ package dev.mortise.lock.internal.engine;
 import static java.time.Duration.ofMillis;
 import static java.time.Duration.ofSeconds;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.LogLines;
 import dev.mortise.lock.QuietLog;
 import dev.mortise.lock.TestAccess;
@@ -22,6 +24,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
@@ -29,7 +32,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** A grant that arrives after its lease has ended counts as "held", and the log says why. */
+/** A grant that arrives after its lease has ended counts as a timeout, and the log says why. */
 @ExtendWith(QuietLog.class)
 class LateGrantTest {
     private static final String WARNING = "had already ended";
@@ -37,20 +40,13 @@ class LateGrantTest {
 
     private final VirtualTime time = new VirtualTime();
     private final InMemoryBackend memory = new InMemoryBackend(time);
-    private final Engine engine = new Engine(new EngineContext(
-            TestAccess.API,
-            "store",
-            memory.guarantees(),
-            time,
-            new SlowStore(),
-            Workers.in(time, TestAccess.API),
-            new EngineSettings(ofSeconds(3), ofSeconds(60), "c", 0),
-            List.of()));
+    private final Engine engine = engine(ofSeconds(60));
 
     @AutoClose
     private final LogLines log = new LogLines();
 
     private Duration responseTime = ofSeconds(2);
+    private Duration adoptionDelay = Duration.ZERO;
 
     private final class SlowStore implements ScriptedGateway {
         private final Gateway direct = Gateway.to(memory);
@@ -74,8 +70,29 @@ class LateGrantTest {
 
         @Override
         public void adopt(Grant held, Claim heir, Executor on, Callback<Grant> done) {
-            direct.adopt(held, heir, on, done);
+            time.schedule(adoptionDelay, () -> direct.adopt(held, heir, on, done));
         }
+    }
+
+    private Engine engine(Duration outageLimit) {
+        return new Engine(new EngineContext(
+                TestAccess.API,
+                "store",
+                memory.guarantees(),
+                time,
+                new SlowStore(),
+                Workers.in(time, TestAccess.API),
+                new EngineSettings(ofSeconds(3), outageLimit, "c", 0),
+                List.of()));
+    }
+
+    private static void assertLate(CompletableFuture<Optional<Lease>> call) {
+        assertThat(call)
+                .failsWithin(Duration.ZERO)
+                .withThrowableOfType(ExecutionException.class)
+                .havingCause()
+                .withMessageContainingAll("'a'", WARNING)
+                .matches(failure -> failure instanceof LockStoreException known && known.isTransient());
     }
 
     private CompletableFuture<Optional<Lease>> tryOnce(String name) {
@@ -83,16 +100,58 @@ class LateGrantTest {
     }
 
     /** The client relies on a lease of 1 s for 988 ms. */
-    @ParameterizedTest
-    @CsvSource({"987, 0", "988, 1"})
-    void onlyAnExpiredGrantIsRefusedWithAWarning(int responseMillis, int warnings) {
-        responseTime = ofMillis(responseMillis);
+    @Test
+    void aGrantJustInTimeIsALease() {
+        responseTime = ofMillis(987);
         CompletableFuture<Optional<Lease>> call = tryOnce("a");
         time.advance(responseTime);
-        assertThat(call).isCompletedWithValueMatching(lease -> lease.isEmpty() == (warnings == 1));
-        assertThat(log.containing(WARNING))
-                .hasSize(warnings)
-                .allSatisfy(line -> assertThat(line).contains("WARNING", "'a'", "1.0 s", "too short", "two clocks"));
+        assertThat(call).isCompletedWithValueMatching(Optional::isPresent);
+        assertThat(log.containing(WARNING)).isEmpty();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"0, 60", "500, 60", "0, 0", "500, 0"})
+    void aTryThatEndsWithAnExpiredGrantThrowsAndFreesTheLock(int patienceMillis, int outageLimitSeconds) {
+        responseTime = ofMillis(988);
+        CompletableFuture<Optional<Lease>> call = engine(ofSeconds(outageLimitSeconds))
+                .acquireAsync("a", ONE_SECOND, ofMillis(patienceMillis).toNanos());
+        time.advance(responseTime);
+        assertLate(call);
+        assertThat(memory.holder("a")).isEmpty();
+        assertThat(log.containing(WARNING)).singleElement().asString().contains("WARNING", "1.0 s", "longer lease");
+    }
+
+    @ParameterizedTest
+    @CsvSource({"10, 60", "10, 0", "-1, 60", "-1, 0"})
+    void aWaitWithPatienceLeftTriesAgain(int patienceSeconds, int outageLimitSeconds) {
+        long patience =
+                patienceSeconds < 0 ? Nanos.FOREVER : ofSeconds(patienceSeconds).toNanos();
+        CompletableFuture<Optional<Lease>> call =
+                engine(ofSeconds(outageLimitSeconds)).acquireAsync("a", ONE_SECOND, patience);
+        time.advance(ofSeconds(1));
+        responseTime = ofMillis(1);
+        time.advance(ofMillis(1500));
+        assertThat(call).isCompletedWithValueMatching(Optional::isPresent);
+    }
+
+    @Test
+    void aWaitBehindAnExpiredGrantThrowsToo() {
+        var _ = engine.acquireAsync("a", ONE_SECOND, Nanos.FOREVER);
+        CompletableFuture<Optional<Lease>> behind =
+                engine.acquireAsync("a", ONE_SECOND, ofSeconds(3).toNanos());
+        time.advance(ofSeconds(3));
+        assertLate(behind);
+    }
+
+    /** A hold that one lease covers is adopted if its grant comes too late for that. */
+    @Test
+    void aGrantThatEndsBeforeItsAdoptionThrows() {
+        responseTime = ofMillis(900);
+        adoptionDelay = ofSeconds(1);
+        CompletableFuture<Optional<Lease>> call = engine.acquireAsync(
+                "a", new LeaseOptions(ofSeconds(1), ofSeconds(1).toNanos()), 0);
+        time.advance(ofSeconds(2));
+        assertLate(call);
     }
 
     @Test
@@ -105,7 +164,7 @@ class LateGrantTest {
     @Test
     void furtherLateGrantsAreCountedAndTheCloseLogsTheCount() {
         for (int i = 0; i < 20; i++) {
-            var unused = tryOnce("name" + i);
+            var _ = tryOnce("name" + i);
         }
         time.advance(ofSeconds(5));
         assertThat(log.containing(WARNING)).hasSize(1);
@@ -126,7 +185,7 @@ class LateGrantTest {
             public void schedule(Duration delay, Runnable task) {}
         };
         try (LockClient client = LockClient.builder(new InMemoryBackend(behind)).build()) {
-            assertThat(client.lock("a").tryAcquire()).isEmpty();
+            assertThatThrownBy(client.lock("a")::tryAcquire).hasMessageContaining("VirtualTime");
             await().until(() -> log.containing("VirtualTime").size() == 1);
         }
     }
