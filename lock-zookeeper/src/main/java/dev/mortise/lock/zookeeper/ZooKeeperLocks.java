@@ -49,7 +49,8 @@ public final class ZooKeeperLocks {
      *     access to new nodes, unless the client's ACL provider sets other permissions
      * @param context the lock client's ticker and call timeout; the timeout should be at most a quarter of the shortest
      *     lease
-     * @throws IllegalArgumentException if the client is not started, or is closed
+     * @throws IllegalArgumentException if the client is not started, is closed, or has a {@code dns-srv://} connect
+     *     string
      * @throws LockStoreException if the store is not usable; the message suggests a remedy
      */
     public static LockBackend over(CuratorFramework client, List<AuthInfo> logins, BackendContext context) {
@@ -71,6 +72,10 @@ public final class ZooKeeperLocks {
                     "check that the servers run and can be reached",
                     /* mayHaveTakenEffect= */ false,
                     e);
+        }
+        if (curator.usesSrvRecord()) {
+            throw new IllegalArgumentException("client has a connect string with dns-srv://, which locks do not"
+                    + " support; list the servers in it, or connect with a zookeeper:// URI");
         }
         return ZooKeeperBackend.open(
                 "ZooKeeper by the application's Curator client",

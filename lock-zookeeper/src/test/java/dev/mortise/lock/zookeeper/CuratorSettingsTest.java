@@ -81,6 +81,21 @@ class CuratorSettingsTest {
         }
     }
 
+    /** The factory stands in for the lookup of the record, so that the test sends no DNS query. */
+    @Test
+    void anSrvRecordIsNotTakenForAHost() {
+        try (CuratorFramework curator = CuratorFrameworkFactory.builder()
+                .connectString("dns-srv://_zookeeper._tcp.example.invalid")
+                .zookeeperFactory((_, timeout, watcher, _) -> new ZooKeeper(server.connectString(), timeout, watcher))
+                .retryPolicy(new RetryOneTime(100))
+                .build()) {
+            curator.start();
+            assertThatThrownBy(() -> ZooKeeperLocks.over(curator))
+                    .isInstanceOf(IllegalArgumentException.class)
+                    .hasMessageContainingAll("dns-srv://", "list the servers");
+        }
+    }
+
     @Test
     void loginsAndAclProviderApply() throws Exception {
         Set<String> asked = ConcurrentHashMap.newKeySet();
