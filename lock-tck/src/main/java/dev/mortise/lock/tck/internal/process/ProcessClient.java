@@ -10,21 +10,24 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.UnaryOperator;
 
 /** The TCK's handle to a running {@link ClientProcess}: sends it commands and matches its responses. */
 final class ProcessClient {
     private final Process process;
     private final Path file;
     private final Path errors;
+    private final UnaryOperator<String> masking;
     private final OutputStream in;
     private final Map<Integer, CompletableFuture<String>> requested = new ConcurrentHashMap<>();
     private final AtomicInteger numbers = new AtomicInteger();
     private volatile boolean stopped;
 
-    ProcessClient(Process process, Path file, Path errors) {
+    ProcessClient(Process process, Path file, Path errors, UnaryOperator<String> masking) {
         this.process = process;
         this.file = file;
         this.errors = errors;
+        this.masking = masking;
         this.in = process.getOutputStream();
     }
 
@@ -37,7 +40,8 @@ final class ProcessClient {
                 in.write((number + " " + what + "\n").getBytes(StandardCharsets.UTF_8));
                 in.flush();
             } catch (IOException e) {
-                throw new IOException("a client process exited unexpectedly: " + Files.readString(errors), e);
+                throw new IOException(
+                        "a client process exited unexpectedly: " + masking.apply(Files.readString(errors)), e);
             }
         }
         return response;
