@@ -3,7 +3,9 @@ package dev.mortise.lock.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.Certificates;
 import dev.mortise.lock.InMemoryBackend;
+import dev.mortise.lock.Ports;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Slow;
 import dev.mortise.lock.etcd.EtcdServer;
@@ -22,8 +24,12 @@ import dev.mortise.lock.spi.StoreUri;
 import dev.mortise.lock.zookeeper.ZooKeeperServer;
 import java.io.File;
 import java.io.IOException;
+import java.io.InputStream;
+import java.io.OutputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.KeyStore;
+import java.security.cert.CertificateFactory;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.ResultSet;
@@ -186,6 +192,50 @@ class TckTest {
             Mortise run = start("redis://127.0.0.1:" + server.port(), "--replay", TURNS, "--no-processes");
             assertHolds(run);
             assertThat(run.out() + run.err()).containsOnlyOnce("may not ask for CONFIG");
+        }
+    }
+
+    /** A trust store whose password is missing shows no certificate, so the client processes need both properties. */
+    @Test
+    void clientProcessesTrustTheCallersAuthority() throws Exception {
+        Certificates certificates = new Certificates(folder);
+        Path trustStore = folder.resolve("trusted.p12");
+        try (InputStream in = Files.newInputStream(certificates.pem("ca"));
+                OutputStream out = Files.newOutputStream(trustStore)) {
+            KeyStore trusted = KeyStore.getInstance("PKCS12");
+            trusted.load(null, null);
+            trusted.setCertificateEntry(
+                    "ca", CertificateFactory.getInstance("X.509").generateCertificate(in));
+            trusted.store(out, SECRET.toCharArray());
+        }
+        String port = String.valueOf(Ports.free());
+        try (RedisServer _ = new RedisServer(
+                "--tls-port",
+                port,
+                "--tls-auth-clients",
+                "no",
+                "--tls-cert-file",
+                certificates.pem("server").toString(),
+                "--tls-key-file",
+                certificates.key("server").toString())) {
+            ProcessBuilder builder = Mortise.builder(
+                    processes,
+                    folder,
+                    "tck",
+                    "rediss://127.0.0.1:" + port,
+                    "--report",
+                    report().toString(),
+                    "--replay",
+                    TURNS);
+            // The launcher gives JAVA_TOOL_OPTIONS this name.
+            builder.environment()
+                    .put(
+                            "MORTISE_SAVED_JAVA_TOOL_OPTIONS",
+                            "-Djavax.net.ssl.trustStore=" + trustStore + " -Djavax.net.ssl.trustStorePassword="
+                                    + SECRET);
+            assertHolds(Mortise.start(folder, builder));
+            assertThat(Files.readString(report().resolve("report.html"))).doesNotContain(SECRET);
+            assertThat(Files.readString(report().resolve("report.json"))).doesNotContain(SECRET);
         }
     }
 
