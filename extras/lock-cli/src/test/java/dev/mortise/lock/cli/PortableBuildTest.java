@@ -10,6 +10,8 @@ import java.nio.file.attribute.FileTime;
 import java.time.Instant;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
+import java.util.jar.JarFile;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 /** A checkout with Git's Windows defaults, on a path without {@code flock}, {@code setsid} or {@code stat}. */
@@ -24,12 +26,18 @@ class PortableBuildTest extends CommandTest {
         Files.createDirectory(folder.resolve("bin"));
         output(shell("for each in " + PROGRAMS + "; do ln -s \"$(command -v $each || echo $each)\" bin/$each; done;"
                 + " git -C \"$0\" -c core.autocrlf=true checkout-index -a --prefix=\"$PWD/my clone/\""));
+        Path target = folder.resolve("my clone/extras/lock-cli/target");
+        Files.createFile(
+                Files.createDirectories(target.resolve("quick/mortise/lib")).resolve("of-an-earlier-build.jar"));
 
         Mortise first = portable("./mortise stores");
         Mortise second = portable("examples/run auction");
         assertThat(output(first)).contains("redis");
         assertThat(output(second)).contains("token");
         assertThat(first.err() + second.err()).containsOnlyOnce("building (").containsOnlyOnce("waiting for another");
+        Path builds = target.resolve("mortise");
+        assertOneJarForEachLibrary(
+                builds.resolve(Files.readString(builds.resolve("current")).strip()));
 
         assertThat(output(portable("./mortise tck \"$MORTISE_STORE\" --replay 'acquire 0 a; release 0 a'")))
                 .contains("0 broken");
@@ -40,6 +48,21 @@ class PortableBuildTest extends CommandTest {
         assertThat(run.err()).contains("needs the programs setsid");
 
         assertThatEachChangeStartsABuild();
+    }
+
+    /** The jars are named without group and version, so a second {@code jackson-core} would overwrite the first. */
+    private static void assertOneJarForEachLibrary(Path build) throws IOException {
+        try (JarFile main = new JarFile(build.resolve("lock-cli.jar").toFile());
+                Stream<Path> files = Files.list(build)) {
+            String[] libraries = main.getManifest()
+                    .getMainAttributes()
+                    .getValue("Class-Path")
+                    .split(" ", -1);
+            assertThat(libraries).contains("jackson-core.jar").doesNotHaveDuplicates();
+            assertThat(files.map(file -> file.getFileName().toString()))
+                    .filteredOn(name -> name.endsWith(".jar") && !name.equals("lock-cli.jar"))
+                    .containsExactlyInAnyOrder(libraries);
+        }
     }
 
     /** Maven is replaced by a program that fails, so that no build takes time. */
