@@ -32,7 +32,7 @@ final class PrivateMaven {
     }
 
     void run(Path project, String... arguments) throws Exception {
-        List<String> command = new ArrayList<>(List.of("mvn", "-B", "-q", "-Dmaven.repo.local=" + repository));
+        List<String> command = new ArrayList<>(List.of("mvn", "-B", "-q", "-itr", "-Dmaven.repo.local=" + repository));
         command.addAll(List.of(arguments));
         exec(project, command.toArray(String[]::new));
     }
