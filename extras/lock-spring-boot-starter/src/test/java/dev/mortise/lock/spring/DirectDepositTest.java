@@ -7,11 +7,11 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.ThreadLock;
+import dev.mortise.lock.spring.internal.MisuseException;
 import dev.mortise.lock.spring.jpa.Account;
 import java.util.concurrent.Executors;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.springframework.dao.InvalidDataAccessApiUsageException;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 
@@ -51,7 +51,7 @@ class DirectDepositTest extends JpaApplications {
     @Test
     void aLockInsideTheTransactionIsRefused() {
         Deposits.concurrently(() -> assertThatThrownBy(() -> inTransaction(() -> underLock(this::deposit)))
-                .isInstanceOf(InvalidDataAccessApiUsageException.class)
+                .isInstanceOf(MisuseException.class)
                 .hasMessageContaining("is taken inside a transaction"));
         assertThat(balance()).isZero();
     }
@@ -63,7 +63,7 @@ class DirectDepositTest extends JpaApplications {
                     entities.flush();
                     assertThatThrownBy(() -> underLock(() -> {})).hasMessageContaining("inside a transaction");
                 }))
-                .isInstanceOf(InvalidDataAccessApiUsageException.class);
+                .isInstanceOf(MisuseException.class);
         assertThat(balance()).isZero();
         inTransaction(this::deposit);
         assertThat(balance()).isOne();
