@@ -38,26 +38,40 @@ final class IdleConnections implements ConnectionPoolListener {
     private final ReentrantLock checking = new ReentrantLock();
     private volatile @Nullable ServerId primary;
 
-    /** Pings the next connection if it has been idle, and all others if it fails. */
+    /** As {@link #checkAtOnce}, but concurrent callers wait for the check of the first. */
     void check(MongoDatabase database, long deadline, ExecutorService threads) {
         try {
             if (doubtful().isEmpty() || !checking.tryLock(deadline - System.nanoTime(), NANOSECONDS)) {
                 return;
             }
-            try {
-                if (!doubtful().isEmpty() && !ping(database, deadline)) {
-                    List<Map.Entry<Long, Idle>> others = doubtful();
-                    Callable<Boolean> ping = () -> ping(database, deadline);
-                    threads.invokeAll(Collections.nCopies(others.size(), ping));
-                    others.forEach(pooled.entrySet()::remove); // An outage must not repeat this for every call.
-                }
-            } finally {
-                checking.unlock();
-            }
         } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            throw new MongoInterruptedException("interrupted", e);
+            throw interrupted(e);
         }
+        try {
+            checkAtOnce(database, deadline, threads);
+        } finally {
+            checking.unlock();
+        }
+    }
+
+    /** Pings the next connection if it has been idle, and all others if it fails. */
+    void checkAtOnce(MongoDatabase database, long deadline, ExecutorService threads) {
+        if (doubtful().isEmpty() || ping(database, deadline)) {
+            return;
+        }
+        List<Map.Entry<Long, Idle>> others = doubtful();
+        Callable<Boolean> ping = () -> ping(database, deadline);
+        try {
+            threads.invokeAll(Collections.nCopies(others.size(), ping));
+        } catch (InterruptedException e) {
+            throw interrupted(e);
+        }
+        others.forEach(pooled.entrySet()::remove); // An outage must not repeat this for every call.
+    }
+
+    private static MongoInterruptedException interrupted(InterruptedException cause) {
+        Thread.currentThread().interrupt();
+        return new MongoInterruptedException("interrupted", cause);
     }
 
     /** The pooled connections to the primary, unless one of them was used lately. */
