@@ -17,6 +17,12 @@ class KeyMisuseTest extends Fixture {
 
     private static final Event EVENT = new Event(10, BigDecimal.ONE, new long[] {1}, 2, null, Map.of("step", 2));
 
+    interface Target {}
+
+    static class Guest implements Target {}
+
+    record Payment(Target target) {}
+
     static class Tenant {
         public long id() {
             return 10;
@@ -38,6 +44,9 @@ class KeyMisuseTest extends Fixture {
 
         @Locked(name = "a", key = "@tenant.id() + #id", onceFor = "1h")
         public void openArgument(Serializable id) {}
+
+        @Locked(name = "a", key = "'to:' + #payment.target", onceFor = "1h")
+        public void subtype(Payment payment) {}
 
         @Locked(name = "a", key = "#event.order + #event.any", onceFor = "1h")
         public void openProperty(Event event) {}
@@ -90,6 +99,7 @@ class KeyMisuseTest extends Fixture {
                 false,
                 List.of(
                         keys -> keys.openArgument(2),
+                        keys -> keys.subtype(new Payment(new Guest())),
                         keys -> keys.openProperty(EVENT),
                         keys -> keys.openResult(EVENT),
                         keys -> keys.element(EVENT),
