@@ -2,6 +2,7 @@ package dev.mortise.lock.internal.recipe;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.internal.Backoff;
+import dev.mortise.lock.internal.LateGrant;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.engine.EngineContext;
 import java.util.OptionalLong;
@@ -49,7 +50,7 @@ public final class Patience {
     }
 
     boolean mayRetry(LockStoreException failure) {
-        return failure.isTransient() && context.outageLimit() > 0 && !isOver();
+        return (LateGrant.caused(failure) || (failure.isTransient() && context.outageLimit() > 0)) && !isOver();
     }
 
     /** Whether a request was retried. */
@@ -69,9 +70,14 @@ public final class Patience {
             try {
                 return requests.send();
             } catch (LockStoreException e) {
-                giveUp = OptionalLong.of(giveUp.orElse(context.now() + context.outageLimit()));
-                if (!mayRetry(e) || Nanos.reached(context.now(), giveUp.getAsLong())) {
+                if (!mayRetry(e)) {
                     throw e;
+                }
+                if (!LateGrant.caused(e)) {
+                    giveUp = OptionalLong.of(giveUp.orElse(context.now() + context.outageLimit()));
+                    if (Nanos.reached(context.now(), giveUp.getAsLong())) {
+                        throw e;
+                    }
                 }
                 failed = true;
                 pause();

@@ -155,6 +155,17 @@ class LateGrantTest {
     }
 
     @Test
+    void aGrantThatIsRevokedBeforeItsAdoptionCountsAsHeld() {
+        responseTime = ofMillis(900);
+        CompletableFuture<Optional<Lease>> call = engine.acquireAsync(
+                "a", new LeaseOptions(ofSeconds(1), ofSeconds(1).toNanos()), 0);
+        time.advance(ofMillis(1));
+        assertThat(memory.evict("a")).isTrue();
+        time.advance(responseTime);
+        assertThat(call).isCompletedWithValue(Optional.empty());
+    }
+
+    @Test
     void aCancelledWaitCausesNoWarning() {
         tryOnce("a").cancel(false);
         time.advance(ofSeconds(20));
