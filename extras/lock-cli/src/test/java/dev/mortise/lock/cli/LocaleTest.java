@@ -68,7 +68,6 @@ class LocaleTest {
 
     @ParameterizedTest
     @CsvSource({
-        "cd \"$cafe\"; mortise run job -- true",
         "cd \"$cafe\"; mortise status job -s jdbc:sqlite:locks.db",
         "cd \"$cafe\"; mortise list -s jdbc:h2:./locks",
         "export HOME=\"$cafe\"; mortise run job -- true",
@@ -77,11 +76,23 @@ class LocaleTest {
         "mortise tck jdbc:sqlite:locks.db --report \"$cafe\""
     })
     void withoutTheLauncherTheErrorNamesTheLocale(String script) throws Exception {
-        Mortise run = shell("mortise() { \"$JAVA_HOME/bin/java\" -XX:TieredStopAtLevel=1 -jar "
-                + "\"$top/archive/lib/lock-cli.jar\" \"$@\"; }; " + script);
+        Mortise run = withoutTheLauncher(script);
         assertThat(run.exit()).as(run.err()).isEqualTo(Failure.USAGE);
         assertThat(run.err()).contains("in this locale", "set LC_ALL");
         assertThat(folder).isDirectoryNotContaining("glob:**/caf*");
+    }
+
+    @Test
+    void withoutTheLauncherARunThatNeedsNoRelativePathWorks() throws Exception {
+        Mortise run = withoutTheLauncher("cd \"$cafe\"; mortise run job -- pwd -P");
+        assertThat(run.exit()).as(run.err()).isZero();
+        assertThat(run.out()).isEqualTo(folder.toRealPath() + "/caf\u00e9\n");
+        assertThat(folder.resolve(".local/state/mortise/locks.db")).exists();
+    }
+
+    private Mortise withoutTheLauncher(String script) throws Exception {
+        return shell("mortise() { \"$JAVA_HOME/bin/java\" -XX:TieredStopAtLevel=1 -jar "
+                + "\"$top/archive/lib/lock-cli.jar\" \"$@\"; }; " + script);
     }
 
     private Mortise shell(String script) throws Exception {
