@@ -80,6 +80,20 @@ class ConnectorTest {
         assertThat(closed).isEmpty();
     }
 
+    @Test
+    void aLateConnectionIsClosedAlsoBehindAProxyThatForwardsEquals() {
+        Connector connector = new Connector(Duration.ZERO);
+        assertThatThrownBy(() -> connect(connector, 1_000_000)).isInstanceOf(Connector.Timeout.class);
+        Connection target = connection();
+
+        answers.add(() -> (Connection) Proxy.newProxyInstance(
+                Connection.class.getClassLoader(),
+                new Class<?>[] {Connection.class},
+                (_, method, arguments) -> method.invoke(target, arguments)));
+
+        await().untilAsserted(() -> assertThat(closed).containsExactly(target));
+    }
+
     /** An earlier call whose attempt hangs does not take a later call's connection. */
     @Test
     void connectionGoesToItsOwnCallerFirst() throws Exception {
