@@ -9,11 +9,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 import static org.awaitility.Awaitility.await;
+import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 
 import com.arjuna.ats.arjuna.common.arjPropertyManager;
 import com.arjuna.ats.internal.jta.transaction.arjunacore.TransactionSynchronizationRegistryImple;
 import com.mchange.v2.c3p0.ComboPooledDataSource;
 import com.zaxxer.hikari.HikariDataSource;
+import dev.mortise.lock.InCi;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.jdbc.internal.connection.Drivers;
@@ -37,15 +39,19 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
 import org.apache.commons.dbcp2.BasicDataSource;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.ThrowingSupplier;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -260,7 +266,8 @@ class BorrowedConnectionTest {
             int stalls = 0;
             while (true) {
                 untilStall.set(stalls + 1);
-                Throwable failure = catchThrowable(() -> acquire(client, claim(TestStore.owner())));
+                Throwable failure =
+                        withoutHanging(() -> catchThrowable(() -> acquire(client, claim(TestStore.owner()))));
                 boolean stalled = untilStall.getAndSet(0) <= 0;
                 network.replies(TcpProxy.Mode.PASS);
                 assertThat(state())
@@ -277,6 +284,92 @@ class BorrowedConnectionTest {
             }
             assertThat(stalls).isPositive();
         }
+    }
+
+    /** A call that waits for the stalled network would never end, because it ignores the interrupt of a timeout. */
+    private <T> T withoutHanging(ThrowingSupplier<T> call) {
+        try {
+            return assertTimeoutPreemptively(Duration.ofSeconds(30), call);
+        } finally {
+            network.replies(TcpProxy.Mode.PASS);
+        }
+    }
+
+    /** The pool tests a returned connection, and has no timeout for that. */
+    @ParameterizedTest
+    @MethodSource("kinds")
+    void aStallAfterTheGrantLosesNeitherTheGrantNorTheConnection(TestStore.Kind kind) throws Exception {
+        Map<String, String> options = start(kind, Pool.DBCP, "SERIALIZABLE");
+        ((BasicDataSource) pool).setTestOnReturn(true);
+        Map<String, String> before = state();
+        AtomicBoolean stall = new AtomicBoolean();
+        DataSource stalling = beforeEachClose(() -> {
+            if (stall.getAndSet(false)) {
+                network.replies(TcpProxy.Mode.HOLD);
+            }
+        });
+
+        try (LockBackend client = JdbcLocks.table(stalling, options, context(Duration.ofSeconds(20)))) {
+            stall.set(true);
+            Grant grant = withoutHanging(() -> granted(client, claim("a")));
+
+            assertThat(stall).isFalse();
+            assertThat(state()).isEqualTo(before);
+            assertThat(client.release(grant.claim())).isTrue();
+        }
+    }
+
+    /** The pool's test query leaves a transaction open, so each call also borrows and returns a second connection. */
+    @Test
+    @InCi("the call timeout over an application's pool")
+    void noCallWaitsForAPoolThatBlocksInEveryClose() throws Exception {
+        Map<String, String> options = start(TestStore.Kind.POSTGRESQL, Pool.DBCP, "SERIALIZABLE");
+        BasicDataSource dbcp = (BasicDataSource) pool;
+        dbcp.setMaxTotal(-1);
+        dbcp.setDefaultAutoCommit(false);
+        dbcp.setValidationQuery("SELECT 1");
+        CompletableFuture<Boolean> unblocked = new CompletableFuture<>();
+        DataSource blocking = beforeEachClose(unblocked::join);
+
+        try {
+            assertThat(withoutHanging(() -> {
+                        try (LockBackend client = JdbcLocks.table(blocking, options, context(Duration.ofSeconds(20)))) {
+                            return client.release(granted(client, claim("a")).claim());
+                        }
+                    }))
+                    .isTrue();
+            assertThat(dbcp.getNumActive()).isPositive();
+        } finally {
+            unblocked.complete(true);
+        }
+
+        await().until(() -> dbcp.getNumActive() == 0);
+    }
+
+    @Test
+    void aCallWaitsForAPoolThatClosesQuickly() throws Exception {
+        Map<String, String> options = start(TestStore.Kind.POSTGRESQL, Pool.DBCP, "SERIALIZABLE");
+        DataSource slow = beforeEachClose(
+                () -> LockSupport.parkNanos(Duration.ofMillis(50).toNanos()));
+        try (LockBackend client = JdbcLocks.table(slow, options, context(Duration.ofSeconds(20)))) {
+            // A pause of the machine can outlast the wait of one call.
+            await().until(() -> {
+                granted(client, claim(TestStore.owner()));
+                return ((BasicDataSource) pool).getNumActive() == 0;
+            });
+        }
+    }
+
+    private DataSource beforeEachClose(Runnable action) {
+        return proxy(DataSource.class, (_, _) -> {
+            Connection connection = pool.getConnection();
+            return proxy(Connection.class, (method, arguments) -> {
+                if (method.getName().equals("close")) {
+                    action.run();
+                }
+                return method.invoke(connection, arguments);
+            });
+        });
     }
 
     @ParameterizedTest
