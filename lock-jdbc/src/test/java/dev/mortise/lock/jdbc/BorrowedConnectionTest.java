@@ -309,7 +309,7 @@ class BorrowedConnectionTest {
             }
         });
 
-        try (LockBackend client = JdbcLocks.table(stalling, options, context(Duration.ofSeconds(20)))) {
+        try (LockBackend client = JdbcLocks.table(stalling, options, context(Duration.ofSeconds(5)))) {
             stall.set(true);
             Grant grant = withoutHanging(() -> granted(client, claim("a")));
 
@@ -322,22 +322,23 @@ class BorrowedConnectionTest {
     /** The pool's test query leaves a transaction open, so each call also borrows and returns a second connection. */
     @Test
     @InCi("the call timeout over an application's pool")
-    void noCallWaitsForAPoolThatBlocksInEveryClose() throws Exception {
+    void aCallEndsAlthoughThePoolBlocksInEveryClose() throws Exception {
         Map<String, String> options = start(TestStore.Kind.POSTGRESQL, Pool.DBCP, "SERIALIZABLE");
         BasicDataSource dbcp = (BasicDataSource) pool;
         dbcp.setMaxTotal(-1);
         dbcp.setDefaultAutoCommit(false);
         dbcp.setValidationQuery("SELECT 1");
+        AtomicBoolean blocks = new AtomicBoolean();
         CompletableFuture<Boolean> unblocked = new CompletableFuture<>();
-        DataSource blocking = beforeEachClose(unblocked::join);
+        DataSource blocking = beforeEachClose(() -> {
+            if (blocks.get()) {
+                unblocked.join();
+            }
+        });
 
-        try {
-            assertThat(withoutHanging(() -> {
-                        try (LockBackend client = JdbcLocks.table(blocking, options, context(Duration.ofSeconds(20)))) {
-                            return client.release(granted(client, claim("a")).claim());
-                        }
-                    }))
-                    .isTrue();
+        try (LockBackend client = JdbcLocks.table(blocking, options, context(Duration.ofSeconds(5)))) {
+            blocks.set(true);
+            withoutHanging(() -> granted(client, claim("a")));
             assertThat(dbcp.getNumActive()).isPositive();
         } finally {
             unblocked.complete(true);
@@ -346,16 +347,39 @@ class BorrowedConnectionTest {
         await().until(() -> dbcp.getNumActive() == 0);
     }
 
+    /** The pool has one connection, and fails a borrow at once while that is out. */
     @Test
-    void aCallWaitsForAPoolThatClosesQuickly() throws Exception {
+    void aCallWithTimeLeftWaitsForASlowReturn() throws Exception {
         Map<String, String> options = start(TestStore.Kind.POSTGRESQL, Pool.DBCP, "SERIALIZABLE");
+        BasicDataSource dbcp = (BasicDataSource) pool;
+        dbcp.setMaxWait(Duration.ofMillis(1));
         DataSource slow = beforeEachClose(
-                () -> LockSupport.parkNanos(Duration.ofMillis(50).toNanos()));
+                () -> LockSupport.parkNanos(Duration.ofMillis(500).toNanos()));
+
         try (LockBackend client = JdbcLocks.table(slow, options, context(Duration.ofSeconds(20)))) {
+            assertThat(client.release(granted(client, claim("a")).claim())).isTrue();
+            assertThat(dbcp.getNumActive()).isZero();
+        }
+    }
+
+    @Test
+    void aCallThatHasTimedOutStillWaitsForAQuickReturn() throws Exception {
+        Map<String, String> options = start(TestStore.Kind.POSTGRESQL, Pool.TOMCAT, "SERIALIZABLE");
+        AtomicInteger returns = new AtomicInteger();
+        DataSource quick = beforeEachClose(() -> {
+            LockSupport.parkNanos(Duration.ofMillis(100).toNanos());
+            returns.incrementAndGet();
+        });
+
+        try (LockBackend client =
+                PostgresFixture.openWithRetry(() -> JdbcLocks.table(quick, options, context(Duration.ofSeconds(1))))) {
             // A pause of the machine can outlast the wait of one call.
             await().until(() -> {
-                granted(client, claim(TestStore.owner()));
-                return ((BasicDataSource) pool).getNumActive() == 0;
+                assertFullCapacity();
+                returns.set(0);
+                network.replies(TcpProxy.Mode.HOLD);
+                Throwable failure = withoutHanging(() -> catchThrowable(() -> acquire(client, claim("a"))));
+                return failure instanceof LockStoreException && returns.get() == 1;
             });
         }
     }

@@ -3,21 +3,24 @@ package dev.mortise.lock.jdbc.internal.connection;
 import dev.mortise.lock.internal.Deadline;
 import java.sql.Connection;
 import java.sql.SQLException;
-import java.time.Duration;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
 
 /**
  * Returns connections to the application's pool. A pool can use the network inside {@code close}, without a time limit:
  * DBCP opens a replacement for a broken connection there, and a pool may roll back or test a healthy one.
  */
 final class Returns {
-    /** Normally enough for the pool to finish, so that the next borrower finds the connection and opens no other. */
-    private static final Duration LONGEST_WAIT = Duration.ofMillis(250);
+    /** The wait of a call that has no time left. It is normally enough to evict the connection. */
+    private static final long SHORTEST_WAIT_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
 
     private Returns() {}
 
-    /** Runs the work on one of {@link OwnThreads}, and waits briefly for it, also through interrupts. */
-    static void inBackground(Runnable work) {
+    /**
+     * Runs the work on one of {@link OwnThreads}, and waits for it until the deadline, also through interrupts. Without
+     * that wait, the next call could find the pool empty.
+     */
+    static void inBackground(Deadline deadline, Runnable work) {
         CountDownLatch done = new CountDownLatch(1);
         try {
             OwnThreads.POOL.execute(() -> {
@@ -32,7 +35,7 @@ final class Returns {
             work.run();
             return;
         }
-        Deadline.after(LONGEST_WAIT).awaitUninterruptibly(done::await);
+        Deadline.after(Math.max(deadline.left(), SHORTEST_WAIT_NANOS)).awaitUninterruptibly(done::await);
     }
 
     /** Runs {@code first}, and closes the connection on this thread. */
