@@ -1,7 +1,8 @@
-package dev.mortise.lock.spring.internal.call;
+package dev.mortise.lock.spring.internal.reactive;
 
+import dev.mortise.lock.spring.internal.call.InnerAdvice;
+import dev.mortise.lock.spring.internal.call.Passes;
 import dev.mortise.lock.spring.internal.method.LockedMethod;
-import dev.mortise.lock.spring.internal.transaction.ReactiveTransactions;
 import java.util.Objects;
 import java.util.function.BiFunction;
 import org.aopalliance.intercept.MethodInvocation;
@@ -16,10 +17,7 @@ import reactor.util.context.ContextView;
  * Leads the inner advice of a reactive method to its subscription. All subscriptions share the invocation's attributes, so
  * these hold only this object, which is their key in the context. Thread-safe.
  */
-final class Subscriptions {
-    /** A constant, so that reading the attribute does not load this class, which needs Reactor. */
-    static final String ATTRIBUTE = "dev.mortise.lock.spring.internal.call.Subscriptions";
-
+final class Subscriptions implements InnerAdvice {
     private final LockedMethod method;
 
     /** The key of the {@link Passes} that the attempts of a retry share. */
@@ -35,14 +33,14 @@ final class Subscriptions {
     @SuppressWarnings("LockOnNonEnclosingClassLiteral") // Passes writes to the same map under that lock.
     static void mark(ProxyMethodInvocation call, LockedMethod method) {
         synchronized (Passes.class) {
-            if (call.getUserAttribute(ATTRIBUTE) == null) {
+            if (InnerAdvice.of(call) == null) {
                 call.setUserAttribute(ATTRIBUTE, new Subscriptions(method));
             }
         }
     }
 
     private static Subscriptions of(ProxyMethodInvocation call) {
-        return (Subscriptions) Objects.requireNonNull(call.getUserAttribute(ATTRIBUTE));
+        return (Subscriptions) Objects.requireNonNull(InnerAdvice.of(call));
     }
 
     /** Outside a retry, each subscription is a new call, as is each run of a {@code @Scheduled} method. */
@@ -87,20 +85,21 @@ final class Subscriptions {
         return Mono.defer(() -> proceed((ProxyMethodInvocation) call));
     }
 
-    static Object insideTransaction(ProxyMethodInvocation call) {
-        ReactiveTransactions.refuseBlockingManager(of(call).method);
+    @Override
+    public Object insideTransaction(ProxyMethodInvocation call) {
+        ReactiveTransactions.refuseBlockingManager(method);
         return guarded(call, (guard, context) -> guard.insideTransaction(call, context));
     }
 
-    static Object insideAspects(ProxyMethodInvocation call) {
+    @Override
+    public Object insideAspects(ProxyMethodInvocation call) {
         return guarded(call, (guard, _) -> guard.insideAspects(call));
     }
 
-    private static Mono<Object> guarded(
+    private Mono<Object> guarded(
             ProxyMethodInvocation call, BiFunction<ReactiveGuard, ContextView, Mono<Object>> step) {
-        Subscriptions all = of(call);
         return Mono.deferContextual(context -> {
-            ReactiveGuard guard = context.getOrDefault(all, all.latest);
+            ReactiveGuard guard = context.getOrDefault(this, latest);
             // The outer of two proxies may have left the locking to the inner one.
             return guard == null ? proceed(call) : step.apply(guard, context);
         });
