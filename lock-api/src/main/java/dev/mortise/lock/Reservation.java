@@ -93,7 +93,7 @@ public final class Reservation {
 
     /** Ends the reservation, and frees its names. */
     public Result cancel() throws InterruptedException {
-        return complete(leases -> {});
+        return result(reservations.cancel(id, options, patience));
     }
 
     /**

@@ -7,6 +7,7 @@ import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.engine.EngineContext;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 
 /** The time for which one call of a recipe polls the store and retries its transient failures. Not thread-safe. */
 public final class Patience {
@@ -22,10 +23,16 @@ public final class Patience {
     private final long end;
     private final boolean unlimited;
     private final Backoff backoff = new Backoff(FIRST_DELAY_NANOS, LONGEST_DELAY_NANOS);
+    private final BooleanSupplier retriesPermanent;
     private boolean failed;
 
     public Patience(EngineContext context, long nanos) {
+        this(context, nanos, () -> false);
+    }
+
+    private Patience(EngineContext context, long nanos, BooleanSupplier retriesPermanent) {
         this.context = context;
+        this.retriesPermanent = retriesPermanent;
         end = context.now() + nanos;
         unlimited = nanos >= Nanos.FOREVER;
     }
@@ -49,8 +56,17 @@ public final class Patience {
         return new Patience(context, unlimited ? Nanos.FOREVER : end + nanos - context.now());
     }
 
+    /**
+     * Returns this patience for the record of finished work. It also retries a permanent failure, because a store can
+     * report a passing fault as one, and the work would then run again. A closing client does not wait for that.
+     */
+    public Patience forRecord(BooleanSupplier isClosing) {
+        return new Patience(context, left(), () -> !isClosing.getAsBoolean());
+    }
+
     boolean mayRetry(LockStoreException failure) {
-        return (LateGrant.caused(failure) || (failure.isTransient() && context.outageLimit() > 0)) && !isOver();
+        boolean mayPass = failure.isTransient() || retriesPermanent.getAsBoolean();
+        return (LateGrant.caused(failure) || (mayPass && context.outageLimit() > 0)) && !isOver();
     }
 
     /** Whether a request was retried. */
