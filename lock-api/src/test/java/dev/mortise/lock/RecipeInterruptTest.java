@@ -4,15 +4,20 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Interrupts the waits of the recipes, with real threads. */
 class RecipeInterruptTest {
@@ -65,6 +70,38 @@ class RecipeInterruptTest {
             leases.ensureHeld();
         });
         assertThat(result).isEqualTo(Reservation.Result.DONE);
+    }
+
+    /** Each read fails as it does if an interrupt closes a virtual thread's socket, or else as in an outage. */
+    private FutureTask<?> withFailingReads(RecipeCall recipe, Thread.Builder thread, boolean interrupts)
+            throws InterruptedException {
+        UnaryOperator<Object> failure = _ -> {
+            if (interrupts) {
+                Thread.currentThread().interrupt();
+            }
+            throw LockStoreException.transientFailure("memory", "connection lost", "retry", false, null);
+        };
+        LockBackend failing = ChangedBackend.of(ChangedBackend.of(store, "holder", failure), "advance", failure);
+        try (LockClient caller = LockClient.builder(failing).build()) {
+            FutureTask<?> task = new FutureTask<>(recipe.against(rival, caller));
+            thread.start(task).join();
+            return task;
+        }
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void aVirtualThreadWhoseReadIsInterruptedGetsTheInterrupt(RecipeCall recipe) throws Exception {
+        assertThatThrownBy(withFailingReads(recipe, Thread.ofVirtual(), true)::get)
+                .hasCauseInstanceOf(InterruptedException.class);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aFailureThatNoInterruptHasCausedStaysAFailure(boolean isVirtual) throws Exception {
+        Thread.Builder thread = isVirtual ? Thread.ofVirtual() : Thread.ofPlatform();
+        assertThatThrownBy(withFailingReads(RecipeCall.PERMIT, thread, !isVirtual)::get)
+                .hasCauseInstanceOf(LockStoreException.class);
     }
 
     @Test

@@ -23,6 +23,15 @@ public final class Interrupts {
         DEFERRED.remove(Thread.currentThread());
     }
 
+    /** An interrupt closes the socket that a virtual thread uses, which a driver reports as a lost connection. */
+    public static void throwIfCauseOf(RuntimeException failure) throws InterruptedException {
+        if (Thread.currentThread().isVirtual() && Thread.interrupted()) {
+            InterruptedException interrupted = new InterruptedException();
+            interrupted.initCause(failure);
+            throw interrupted;
+        }
+    }
+
     /** Whether the thread's flag is set, or will be restored. */
     public static boolean isPending(Thread thread) {
         return DEFERRED.contains(thread) || thread.isInterrupted();

@@ -2,6 +2,8 @@ package dev.mortise.lock.internal.recipe;
 
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockEvent;
+import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.Interrupts;
 import dev.mortise.lock.internal.Nanos;
 import dev.mortise.lock.internal.engine.DerivedLease;
 import dev.mortise.lock.internal.engine.Engine;
@@ -31,7 +33,12 @@ public final class ReportedCall {
 
     public <T> T reportingFailure(Patience.Requests<T> steps) throws InterruptedException {
         try {
-            return steps.send();
+            try {
+                return steps.send();
+            } catch (LockStoreException e) {
+                Interrupts.throwIfCauseOf(e);
+                throw e;
+            }
         } catch (InterruptedException | RuntimeException e) {
             context.events().waited(name, "", context.now() - start, e);
             throw e;

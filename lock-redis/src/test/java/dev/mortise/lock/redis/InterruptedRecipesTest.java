@@ -1,0 +1,23 @@
+package dev.mortise.lock.redis;
+
+import dev.mortise.lock.QuietLog;
+import dev.mortise.lock.RealTime;
+import dev.mortise.lock.RecipeCall;
+import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+/** An interrupt closes the socket from which a virtual thread reads. */
+@RealTime
+@ExtendWith(QuietLog.class)
+class InterruptedRecipesTest {
+    @AutoClose
+    private static final RedisServer SERVER = new RedisServer();
+
+    @ParameterizedTest
+    @EnumSource
+    void aVirtualThreadGetsTheInterruptAndNoFailureOfTheStore(RecipeCall call) throws InterruptedException {
+        call.assertInterruptsAreThrown("redis://127.0.0.1:" + SERVER.port());
+    }
+}
