@@ -39,6 +39,22 @@ class HolderTest {
     }
 
     @Test
+    void aRefusalReportsTheHoldersRemainingLease() throws Exception {
+        HikariDataSource pool = new HikariDataSource();
+        pool.setJdbcUrl("jdbc:h2:mem:refusals");
+        pool.setConnectionInitSql(SqlBackend.CREATE_TABLE);
+        Duration timeout = Duration.ofSeconds(10);
+        try (SqlBackend backend =
+                new SqlBackend(new Requests("sample", pool, timeout), BackendContext.of(System::nanoTime, timeout))) {
+            backend.acquire(Claim.of("report", "holder", LEASE), Duration.ZERO);
+            Duration left = backend.acquire(Claim.of("report", "rival", timeout), Duration.ZERO)
+                    .rest()
+                    .orElseThrow();
+            assertTrue(left.compareTo(LEASE.dividedBy(2)) > 0 && left.compareTo(LEASE) <= 0, left.toString());
+        }
+    }
+
+    @Test
     void readsThatOccupyAllTheirThreadsDoNotDelayARenewal() throws Exception {
         AtomicBoolean stalling = new AtomicBoolean();
         Semaphore stalled = new Semaphore(0);
