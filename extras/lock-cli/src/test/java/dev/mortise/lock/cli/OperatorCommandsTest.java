@@ -77,6 +77,20 @@ class OperatorCommandsTest extends CommandTest {
     }
 
     @Test
+    void storesShowsWhichStoresNotifyTheirWaiters() throws Exception {
+        assertThat(json("stores", "--json").getAsJsonArray())
+                .map(JsonElement::getAsJsonObject)
+                .filteredOn(kind -> kind.get("notifies").getAsBoolean())
+                .extracting(kind -> kind.get("scheme").getAsString())
+                .contains("redis")
+                .doesNotContain("jdbc:sqlite");
+        assertThat(ends(0, "stores").out())
+                .containsPattern("redis +low.*notifies")
+                .doesNotContainPattern("sqlite.*notifies");
+        assertThat(ends(0, "stores", "redis").out()).containsPattern("features: .*notifies");
+    }
+
+    @Test
     void aBrokenLockIsFreeOnlyAfterItsHolderHasStopped() throws Exception {
         Mortise stuck = Mortise.start(
                 processes, folder, "run", "a", "-s", store(), "--lease", "6s", "-c", "echo working; exec sleep 600");

@@ -109,6 +109,7 @@ public final class StoresCommand {
         json.addProperty("shortestLeaseMillis", guarantees.shortestLease().toMillis());
         json.addProperty("longestLeaseMillis", guarantees.longestLease().toMillis());
         json.addProperty("fair", guarantees.fair());
+        json.addProperty("notifies", guarantees.notifies());
         json.addProperty("handover", guarantees.outlivesClient());
         json.addProperty("marks", guarantees.marks());
         json.addProperty("lists", guarantees.lists());

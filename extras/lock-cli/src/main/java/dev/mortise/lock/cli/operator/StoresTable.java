@@ -118,6 +118,7 @@ final class StoresTable {
     private static List<String> features(Guarantees store) {
         return Stream.of(
                         store.fair() ? "fair queue" : "",
+                        store.notifies() ? "notifies" : "",
                         store.outlivesClient() ? "reservations, break" : "",
                         store.marks() ? "jobs" : "",
                         store.lists() ? "list" : "")
