@@ -33,6 +33,7 @@ import org.springframework.transaction.support.TransactionTemplate;
 import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.PathVariable;
 import org.springframework.web.bind.annotation.RestController;
+import reactor.core.publisher.Mono;
 
 /**
  * {@code KafkaBrokerTest} builds this file, and reads its results over HTTP. Each listener has a topic and a group of its
@@ -141,6 +142,16 @@ public class KafkaApplication {
         void equalKeys(String number) {
             shop.transfer(shop.received("equalKeys", number));
         }
+
+        @KafkaListener(id = "blocksOnMono", topics = "blocksOnMono")
+        void blocksOnMono(String number) {
+            shop.bookLater(shop.received("blocksOnMono", number)).block();
+        }
+
+        @KafkaListener(id = "returnsMono", topics = "returnsMono")
+        Mono<Void> returnsMono(String number) {
+            return shop.bookLater(shop.received("returnsMono", number));
+        }
     }
 
     @Component
@@ -180,6 +191,10 @@ public class KafkaApplication {
             runIn(inTransaction, () -> ledger.bookOnce(order));
         }
 
+        Mono<Void> bookLater(Order order) {
+            return order.number() == 3 ? ledger.bookWithBlockingManager(order) : ledger.bookLater(order);
+        }
+
         /** The third order is a transfer from an account to itself. */
         void transfer(Order order) {
             String to = order.number() == 3 ? order.id() : order.topic();
@@ -213,6 +228,17 @@ public class KafkaApplication {
         @Transactional
         public void bookOnce(Order order) {
             book(order);
+        }
+
+        @Locked(name = "order", key = "#order.id()", onceFor = "1h")
+        public Mono<Void> bookLater(Order order) {
+            return Mono.fromRunnable(() -> book(order));
+        }
+
+        @Locked(name = "order", key = "#order.id()", onceFor = "1h")
+        @Transactional
+        public Mono<Void> bookWithBlockingManager(Order order) {
+            return Mono.fromRunnable(() -> book(order));
         }
 
         @Locked(name = "account", key = "#account", fenced = true)

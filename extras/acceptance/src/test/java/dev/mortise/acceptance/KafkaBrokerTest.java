@@ -23,7 +23,8 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Listeners with Spring's default error handling read four records each from a real broker. The third is refused. */
 @Tag("thorough")
 class KafkaBrokerTest {
-    private static final String LISTENERS = "correct,plain,event,executor,onceFor,batch,secondAttempt,equalKeys";
+    private static final String LISTENERS =
+            "correct,plain,event,executor,onceFor,batch,secondAttempt,equalKeys,blocksOnMono,returnsMono";
     private static final List<String> STREAMS = List.of("stream", "streamWithDeadLetters", "streamOfEqualKeys");
 
     private static ServerProcess broker;
@@ -113,9 +114,15 @@ class KafkaBrokerTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"plain", "event", "executor", "onceFor", "stream"})
+    @ValueSource(strings = {"plain", "event", "executor", "onceFor", "stream", "blocksOnMono"})
     void aListenerStopsAtTheRefusedRecord(String listener) {
         assertThat(resultOf(listener)).isEqualTo("stopped at offset 2, booked [1, 2]");
+    }
+
+    /** Spring acknowledges a record before it handles the failure. So start-up refuses {@code @Locked} on such a listener. */
+    @Test
+    void aListenerThatReturnsAMonoCommitsPastTheRefusedRecord() {
+        assertThat(resultOf("returnsMono")).matches(".* at offset [34], booked \\[1, 2(, 4)?]");
     }
 
     @Test
