@@ -7,6 +7,8 @@ import static org.junit.jupiter.api.Named.named;
 import dev.mortise.lock.DistributedLock;
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.Once;
+import dev.mortise.lock.Outcome;
 import io.reactivex.rxjava3.core.Completable;
 import io.reactivex.rxjava3.core.Flowable;
 import io.reactivex.rxjava3.core.Maybe;
@@ -16,7 +18,9 @@ import io.smallrye.mutiny.Multi;
 import io.smallrye.mutiny.Uni;
 import java.io.InputStream;
 import java.net.http.HttpRequest.BodyPublishers;
+import java.time.Duration;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Named;
@@ -88,6 +92,16 @@ class ReactiveResultsTest {
     void aResultWithoutWorkIsReturned(Object result) throws Exception {
         Object returned = lock.call(lease -> result);
         assertThat(returned).isSameAs(result);
+    }
+
+    @Test
+    @SuppressWarnings("CheckReturnValue") // The dropped Mono is the subject.
+    void onceDropsTheMonoOfItsBodyAndCountsAsDone() throws Exception {
+        AtomicBoolean hasRun = new AtomicBoolean();
+        Once event = client.once("event", Duration.ofHours(1));
+        assertThat(event.run(_ -> Mono.fromRunnable(() -> hasRun.set(true)))).isEqualTo(Outcome.RAN);
+        assertThat(event.run(_ -> hasRun.set(true))).isEqualTo(Outcome.ALREADY_DONE);
+        assertThat(hasRun).isFalse();
     }
 
     @Test

@@ -19,16 +19,23 @@ final class RunningJar implements AutoCloseable {
 
     private final ServerProcess process = new ServerProcess();
     private final int port = Ports.free();
+    private final List<String> jvmOptions;
+
+    RunningJar(String... jvmOptions) {
+        this.jvmOptions = List.of(jvmOptions);
+    }
 
     void start(Path jar, String... settings) {
-        ProcessBuilder command = ChildJvm.java(List.of(
-                "-Djava.io.tmpdir=" + process.folder(),
-                "-jar",
-                jar.toString(),
-                "--server.address=127.0.0.1",
-                "--server.port=" + port,
-                "--management.endpoints.web.exposure.include=health,metrics,mortise",
-                "--management.endpoint.health.show-details=always"));
+        ProcessBuilder command = ChildJvm.java(jvmOptions);
+        command.command()
+                .addAll(List.of(
+                        "-Djava.io.tmpdir=" + process.folder(),
+                        "-jar",
+                        jar.toString(),
+                        "--server.address=127.0.0.1",
+                        "--server.port=" + port,
+                        "--management.endpoints.web.exposure.include=health,metrics,mortise",
+                        "--management.endpoint.health.show-details=always"));
         command.command().addAll(List.of(settings));
         process.start(attempt -> command, ServerProcess.listensOn(port));
     }
