@@ -191,13 +191,13 @@ class FileFenceTest {
                         .pollInterval(Duration.ofMillis(token))
                         .until(() -> Files.size(file) > 0);
                 boolean paused = token % 4 == 0;
-                signal(paused ? "STOP" : "KILL", writer);
+                writer.signal(paused ? "STOP" : "KILL");
                 byte[] content = fence.read(token + 1).orElseThrow();
                 byte[] whole = new byte[LARGE];
                 Arrays.fill(whole, content[0]);
                 assertThat(Arrays.mismatch(content, whole)).isEqualTo(-1);
                 if (paused) {
-                    signal("CONT", writer);
+                    writer.signal("CONT");
                     assertThat(writer.finish(Duration.ofMinutes(1))).isEqualTo(7);
                 }
                 writer.finish(Duration.ofMinutes(1));
@@ -206,12 +206,5 @@ class FileFenceTest {
                 assertThat(sidecar()).containsExactly(Long.toString(token + 1));
             }
         }
-    }
-
-    private static void signal(String name, ChildJvm process) throws Exception {
-        assertThat(new ProcessBuilder("sh", "-c", "kill -" + name + " " + process.pid())
-                        .start()
-                        .waitFor())
-                .isZero();
     }
 }
