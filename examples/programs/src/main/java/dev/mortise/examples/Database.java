@@ -25,17 +25,6 @@ final class Database {
         execute(List.of(), "CREATE TABLE IF NOT EXISTS " + table);
     }
 
-    /** Adds a text column to a table that an earlier version has created. */
-    void addColumn(String table, String column) throws SQLException {
-        try {
-            execute(List.of(), "ALTER TABLE " + table + " ADD COLUMN " + column + " TEXT");
-        } catch (SQLException e) {
-            if (!exists(List.of(), "SELECT 1 FROM pragma_table_info(?) WHERE name = ?", table, column)) {
-                throw e;
-            }
-        }
-    }
-
     /**
      * Runs one statement in a transaction that first checks the tokens, if any, and returns the first column of its result.
      *

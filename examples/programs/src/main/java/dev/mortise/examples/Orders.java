@@ -34,12 +34,11 @@ final class Orders {
     private final PaymentProvider provider;
     private final Duration total;
 
-    Orders(LockClient locks, Database database, PaymentProvider provider, Duration total) throws SQLException {
+    Orders(LockClient locks, Database database, PaymentProvider provider, Duration total) {
         this.locks = locks;
         this.database = database;
         this.provider = provider;
         this.total = total;
-        database.addColumn("orders", "payment");
     }
 
     /** Returns the order id, or empty if the seat is reserved or sold. */
