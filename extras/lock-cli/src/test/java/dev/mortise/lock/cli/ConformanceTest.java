@@ -82,6 +82,12 @@ class ConformanceTest {
     }
 
     @Test
+    void aSkipInARowWithoutSkipsNamesItsRuleAndReason() {
+        Row row = new Row("store", "module", "test", 1, List.of(), List.of());
+        assertThatThrownBy(() -> row.check(report("7.1", "1.1", 40))).hasMessageContainingAll("1.1", "too slow");
+    }
+
+    @Test
     void runWithoutGeneratedScenariosFails() {
         Row row = new Row("store", "module", "test", 1, List.of("7.1"), List.of());
         assertThatThrownBy(() -> row.check(report("1.1", "7.1", 0))).hasMessageContaining("generated scenarios");

@@ -67,9 +67,9 @@ public final class ConformanceTable {
                 held.add("8.6");
             }
             knownFailures.forEach(held::remove);
-            assertThat(untested)
-                    .as("%s: skipped rules, against the table in docs/conformance.md", store)
-                    .containsOnlyKeys(skipped);
+            assertThat(untested.keySet())
+                    .as("%s: skipped rules, against the table in docs/conformance.md; the reasons: %s", store, untested)
+                    .containsExactlyInAnyOrderElementsOf(skipped);
             assertThat(held)
                     .as("%s: passed rules, against the table in docs/conformance.md", store)
                     .hasSize(passed);
