@@ -1,30 +1,38 @@
 package dev.mortise.lock.jdbc;
 
+import dev.mortise.lock.jdbc.internal.sql.Sql;
+
 /** The statements of {@link JdbcFence} for each database. */
 final class FenceStatements {
     /** Takes resource and token. Returns one row if the token is not older than the stored one. */
-    static final String SQLITE_RAISE = "INSERT INTO mortise_fence (resource, token) VALUES (?1, ?2)"
-            + " ON CONFLICT (resource) DO UPDATE SET token = excluded.token WHERE excluded.token >= token"
-            + " RETURNING token";
+    static final String SQLITE_RAISE = Sql.plain("""
+            INSERT INTO mortise_fence (resource, token) VALUES (?1, ?2)
+            ON CONFLICT (resource) DO UPDATE SET token = excluded.token WHERE excluded.token >= token
+            RETURNING token""");
 
     /** Takes resource and token. Returns one row if the token is not older than the stored one. */
-    static final String POSTGRES_RAISE = "INSERT INTO mortise_fence AS f (resource, token) VALUES (?, ?)"
-            + " ON CONFLICT (resource) DO UPDATE SET token = excluded.token WHERE excluded.token >= f.token"
-            + " RETURNING f.token";
+    static final String POSTGRES_RAISE = Sql.plain("""
+            INSERT INTO mortise_fence AS f (resource, token) VALUES (?, ?)
+            ON CONFLICT (resource) DO UPDATE SET token = excluded.token WHERE excluded.token >= f.token
+            RETURNING f.token""");
 
     /** Takes resource and token. Returns the larger of that token and the stored one. */
-    static final String MARIADB_RAISE = "INSERT INTO mortise_fence (resource, token) VALUES (?, ?)"
-            + " ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token)) RETURNING token";
+    static final String MARIADB_RAISE = Sql.plain("""
+            INSERT INTO mortise_fence (resource, token) VALUES (?, ?)
+            ON DUPLICATE KEY UPDATE token = GREATEST(token, VALUES(token)) RETURNING token""");
 
     /** Takes resource, token and token. Returns nothing, so {@link #NEWEST} must then read the row. */
-    static final String MYSQL_RAISE = "INSERT INTO mortise_fence (resource, token) VALUES (?, ?)"
-            + " ON DUPLICATE KEY UPDATE token = GREATEST(token, ?)";
+    static final String MYSQL_RAISE = Sql.plain("""
+            INSERT INTO mortise_fence (resource, token) VALUES (?, ?)
+            ON DUPLICATE KEY UPDATE token = GREATEST(token, ?)""");
 
     /** Takes resource and token. Returns one row if the token is not older than the stored one. */
-    static final String H2_RAISE = "SELECT token FROM FINAL TABLE (MERGE INTO mortise_fence f USING (SELECT CAST(? AS"
-            + " VARCHAR(1536)) AS r, CAST(? AS BIGINT) AS t) q ON f.resource = q.r"
-            + " WHEN MATCHED AND q.t >= f.token THEN UPDATE SET token = q.t"
-            + " WHEN NOT MATCHED THEN INSERT (resource, token) VALUES (q.r, q.t))";
+    static final String H2_RAISE = Sql.plain("""
+            SELECT token FROM FINAL TABLE (
+                MERGE INTO mortise_fence f
+                USING (SELECT CAST(? AS VARCHAR(1536)) AS r, CAST(? AS BIGINT) AS t) q ON f.resource = q.r
+                WHEN MATCHED AND q.t >= f.token THEN UPDATE SET token = q.t
+                WHEN NOT MATCHED THEN INSERT (resource, token) VALUES (q.r, q.t))""");
 
     /** Takes the resource. Returns its largest token, and locks its row. */
     static final String NEWEST = "SELECT token FROM mortise_fence WHERE resource = ? FOR UPDATE";

@@ -162,8 +162,8 @@ class StatementsTest extends StoreSuite<SqliteStore> {
         return List.of(
                 dialect.statements().texts().acquire(),
                 dialect.statements().texts().lookUp(),
-                SqliteStatements.renew(1),
-                SqliteStatements.renew(1024),
+                new SqliteStatements("mortise_lock").renew(1),
+                new SqliteStatements("mortise_lock").renew(1024),
                 dialect.statements().texts().release(),
                 dialect.statements().texts().adopt(),
                 dialect.statements().texts().clamp());

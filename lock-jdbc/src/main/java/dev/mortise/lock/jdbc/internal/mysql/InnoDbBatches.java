@@ -1,17 +1,11 @@
 package dev.mortise.lock.jdbc.internal.mysql;
 
-import static dev.mortise.lock.jdbc.internal.mysql.MariaDbStatements.COLUMNS;
-import static dev.mortise.lock.jdbc.internal.mysql.MariaDbStatements.MICROS;
-import static dev.mortise.lock.jdbc.internal.mysql.MariaDbStatements.NOW;
-import static dev.mortise.lock.jdbc.internal.mysql.MariaDbStatements.REQUESTED;
-import static dev.mortise.lock.jdbc.internal.mysql.MariaDbStatements.ascii;
 import static dev.mortise.lock.jdbc.internal.mysql.MariaDbStatements.onPrimary;
-import static dev.mortise.lock.jdbc.internal.mysql.MariaDbStatements.until;
 
 import dev.mortise.lock.jdbc.internal.connection.PreparedConnection;
 import dev.mortise.lock.jdbc.internal.sql.BatchStatements;
 import dev.mortise.lock.jdbc.internal.sql.Row;
-import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
+import dev.mortise.lock.jdbc.internal.sql.Sql;
 import java.sql.SQLException;
 import java.util.HashSet;
 import java.util.List;
@@ -25,43 +19,55 @@ final class InnoDbBatches implements BatchStatements {
     /** The SQLSTATE of a commit whose outcome is unknown. */
     private static final String UNKNOWN = "08007";
 
+    /** The first read takes no lock, so a refused claim does not make the holder's renewal skip its row. */
+    private static final String ACQUIRE = """
+            INSERT INTO {table} {columns}
+            SELECT q.n, {format}, '{strategy}', {micros}, q.o, q.ms, {now} + q.ms + 1
+            FROM (SELECT {askedName} AS n, {askedOwner} AS o, a.t AS ms FROM {requested}) q
+            WHERE COALESCE((
+                SELECT IF(l.owner IS NULL OR l.until_ms <= {now} OR l.owner = q.o,
+                          (SELECT 1 FROM {rows} WHERE l.name = q.n FOR UPDATE SKIP LOCKED) IS NOT NULL, 0)
+                FROM {rows} WHERE l.name = q.n), 1)
+            {grantIfFree}""";
+
+    /** Selects the claims whose lease began at or after a time. */
+    private static final String MYSQL_GRANTED = """
+            SELECT l.name, l.owner, l.token FROM {requested} STRAIGHT_JOIN {rows} ON {isClaimed} AND {knownRow}
+            WHERE l.lease_ms = a.t AND l.until_ms - l.lease_ms > ?""";
+
+    /** Selects the live claims whose rows are not locked. */
+    private static final String MYSQL_RELEASABLE = """
+            SELECT l.name FROM {requested} STRAIGHT_JOIN {rows} ON {isClaimed} AND {knownRow}
+            WHERE l.until_ms > {now} {skipLocked}""";
+
+    private static final String MYSQL_RELEASE = """
+            UPDATE {requested} STRAIGHT_JOIN {rows} ON {isClaimed} AND {knownRow} SET l.owner = NULL""";
+
+    private static final String MARIADB_RELEASE = """
+            INSERT INTO {table} {columns}
+            SELECT l.name, l.format, l.strategy, l.token, l.owner, l.lease_ms, l.until_ms
+            FROM {requested} STRAIGHT_JOIN {rows} ON {isClaimed} AND {knownRow}
+            WHERE l.until_ms > {now} {skipLocked}
+            ON DUPLICATE KEY UPDATE owner = NULL RETURNING name""";
+
+    private static final String LOOK_UP = """
+            SELECT l.format, l.strategy, l.owner, l.token, l.lease_ms, l.until_ms - {now} AS rest, l.name
+            FROM {requested} STRAIGHT_JOIN {rows} ON l.name = {askedName}""";
+
     private final boolean mysql;
     private final String acquire;
+    private final String granted;
+    private final String releasable;
     private final String release;
     private final String lookUp;
 
-    /** For MySQL: selects the claims whose lease began at or after a time. */
-    private final String granted;
-
-    /** For MySQL: selects the live claims whose rows are not locked. */
-    private final String releasable;
-
-    InnoDbBatches(MariaDbStatements single, String strategy, boolean mysql) {
+    InnoDbBatches(Sql sql, boolean mysql) {
         this.mysql = mysql;
-        String insert = "INSERT INTO " + single.table + COLUMNS;
-        String row = single.table + " l FORCE INDEX (PRIMARY)";
-        String named = " FROM " + row + " WHERE l.name = q.n";
-        // The first read takes no lock, so a refused claim does not make the holder's renewal skip its row.
-        acquire = insert + " SELECT q.n, " + StoredLayout.FORMAT + ", '" + strategy + "', " + MICROS + ", q.o, q.ms, "
-                + until("q.ms") + " FROM (SELECT " + ascii("a.n") + " AS n, " + ascii("a.o") + " AS o, a.t AS ms FROM "
-                + REQUESTED + ") q WHERE COALESCE((SELECT IF(l.owner IS NULL OR l.until_ms <= " + NOW
-                + " OR l.owner = q.o, (SELECT 1" + named + " FOR UPDATE SKIP LOCKED) IS NOT NULL, 0)" + named + "), 1)"
-                // MySQL warns of VALUES().
-                + (mysql
-                        ? single.grantIfFree("'" + strategy + "'", "q.o", "q.ms")
-                        : single.grantIfFree() + " RETURNING name, owner, token");
-        String rows = REQUESTED + " STRAIGHT_JOIN " + row + " ON l.name = " + ascii("a.n");
-        String ownRows = rows + " AND l.owner = " + ascii("a.o") + " AND " + single.knownRow;
-        String live = " FROM " + ownRows + " WHERE l.until_ms > " + NOW + single.skipLocked;
-        granted = onPrimary("SELECT l.name, l.owner, l.token FROM " + ownRows
-                + " WHERE l.lease_ms = a.t AND l.until_ms - l.lease_ms > ?");
-        releasable = "SELECT l.name" + live;
-        release = mysql
-                ? "UPDATE " + ownRows + " SET l.owner = NULL"
-                : insert + " SELECT l.name, l.format, l.strategy, l.token, l.owner, l.lease_ms, l.until_ms" + live
-                        + " ON DUPLICATE KEY UPDATE owner = NULL RETURNING name";
-        lookUp = onPrimary("SELECT l.format, l.strategy, l.owner, l.token, l.lease_ms, l.until_ms - " + NOW
-                + " AS rest, l.name FROM " + rows);
+        acquire = sql.fill(mysql ? ACQUIRE : ACQUIRE + " RETURNING name, owner, token");
+        granted = onPrimary(sql.fill(MYSQL_GRANTED));
+        releasable = sql.fill(MYSQL_RELEASABLE);
+        release = sql.fill(mysql ? MYSQL_RELEASE : MARIADB_RELEASE);
+        lookUp = onPrimary(sql.fill(LOOK_UP));
     }
 
     @Override

@@ -1,11 +1,9 @@
 package dev.mortise.lock.jdbc.internal.postgres;
 
-import static dev.mortise.lock.jdbc.internal.postgres.PostgresStatements.NOW;
-
 import dev.mortise.lock.jdbc.internal.connection.PreparedConnection;
 import dev.mortise.lock.jdbc.internal.sql.BatchStatements;
 import dev.mortise.lock.jdbc.internal.sql.Row;
-import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
+import dev.mortise.lock.jdbc.internal.sql.Sql;
 import java.sql.SQLException;
 import java.util.List;
 import java.util.Map;
@@ -18,30 +16,47 @@ final class PostgresBatches implements BatchStatements {
     /** An insert cannot skip another transaction's uncommitted insert of the same name, so it waits only briefly. */
     private static final String WAITS = "set_config('lock_timeout', '100', true)";
 
-    private static final String SKIP_LOCKED = " FOR NO KEY UPDATE SKIP LOCKED";
+    private static final String CLAIMS = """
+            SELECT a.*, {waits} AS waits, {durable} AS durable
+            FROM unnest(?::text[], ?::text[], ?::bigint[]) AS a(name, owner, lease)""";
+
+    /** Whether the row is missing, or is available and could be locked at once. */
+    private static final String MAY_ACQUIRE = """
+            coalesce((
+                SELECT EXISTS (
+                    SELECT 1 FROM {table} l
+                    WHERE l.name = q.name AND (l.owner IS NULL OR l.until_ms <= {now} OR l.owner = q.owner)
+                    FOR NO KEY UPDATE SKIP LOCKED)
+                FROM {table} l WHERE l.name = q.name), true)""";
+
+    /** The subquery has locked the row, so the insert always becomes an update. */
+    private static final String RELEASE = """
+            INSERT INTO {table} AS l (name, format, strategy, token, lease_ms, until_ms)
+            SELECT m.*
+            FROM (SELECT a.*, {waits} AS waits, CASE WHEN ?::boolean THEN {durable} ELSE {notDurable} END AS durability
+                  FROM unnest(?::text[], ?::text[]) AS a(name, owner)) q,
+            LATERAL (SELECT l.name, l.format, l.strategy, l.token, l.lease_ms, l.until_ms FROM {table} l
+                     WHERE l.name = q.name AND l.owner = q.owner AND {knownRow} AND l.until_ms > {now}
+                     FOR NO KEY UPDATE SKIP LOCKED) m
+            ON CONFLICT (name) DO UPDATE SET owner = NULL
+            RETURNING l.name""";
+
+    private static final String LOOK_UP = """
+            SELECT m.* FROM unnest(?::text[]) AS q(name),
+            LATERAL (SELECT l.format, l.strategy, l.owner, l.token, l.lease_ms, l.until_ms - ({now}), l.name
+                     FROM {table} l WHERE l.name = q.name LIMIT 1) m""";
 
     private final String acquire;
     private final String release;
     private final String lookUp;
 
-    PostgresBatches(PostgresStatements single, String table) {
-        String row = " FROM " + table + " l WHERE l.name = q.name";
-        acquire = single.upsert(
-                        "a.*, " + WAITS + " AS waits",
-                        " FROM unnest(?::text[], ?::text[], ?::bigint[]) AS a(name, owner, lease)",
-                        "coalesce((SELECT EXISTS (SELECT 1" + row + " AND (l.owner IS NULL OR l.until_ms <= " + NOW
-                                + " OR l.owner = q.owner)" + SKIP_LOCKED + ")" + row + "), true)")
-                + ", l.name";
-        // The subquery has locked the row, so the insert always becomes an update.
-        release = "INSERT INTO " + table + " AS l (name, format, strategy, token, lease_ms, until_ms) SELECT m.*"
-                + " FROM (SELECT a.*, " + WAITS + " AS waits, CASE WHEN ?::boolean THEN " + PostgresStatements.DURABLE
-                + " ELSE " + PostgresStatements.NOT_DURABLE + " END AS durability"
-                + " FROM unnest(?::text[], ?::text[]) AS a(name, owner)) q,"
-                + " LATERAL (SELECT l.name, l.format, l.strategy, l.token, l.lease_ms, l.until_ms" + row
-                + " AND l.owner = q.owner AND " + StoredLayout.isLockRow("l.") + " AND l.until_ms > " + NOW
-                + SKIP_LOCKED + ") m ON CONFLICT (name) DO UPDATE SET owner = NULL RETURNING l.name";
-        lookUp = "SELECT m.* FROM unnest(?::text[]) AS q(name), LATERAL (SELECT l.format, l.strategy, l.owner, l.token,"
-                + " l.lease_ms, l.until_ms - (" + NOW + "), l.name" + row + " LIMIT 1) m";
+    PostgresBatches(Sql single) {
+        Sql sql = single.with("waits", WAITS);
+        acquire = sql.with("claims", sql.fill(CLAIMS))
+                .with("condition", sql.fill(MAY_ACQUIRE))
+                .fill(PostgresStatements.ACQUIRE + ", l.name");
+        release = sql.fill(RELEASE);
+        lookUp = sql.fill(LOOK_UP);
     }
 
     @Override

@@ -22,8 +22,20 @@ import org.jspecify.annotations.Nullable;
  */
 public record Marks(String raise, String read, String insert, String confirm) {
     private static final String STRATEGY = "mark";
-    private static final long NEVER = 1L << 62;
     private static final int SQLITE_CONSTRAINT = 19;
+
+    private static final String RAISE = """
+            UPDATE {table} SET lease_ms = {guarded}, token = ?, owner = {text}
+            WHERE name = {text} AND format = {format} AND strategy = 'mark' AND owner <> {text} AND token <= ?""";
+
+    /** The expiry is 2^62. */
+    private static final String INSERT = """
+            INSERT INTO {table} (name, format, strategy, token, owner, lease_ms, until_ms)
+            VALUES ({text}, {format}, 'mark', ?, {text}, {guarded}, 4611686018427387904)""";
+
+    private static final String CONFIRM = """
+            UPDATE {table} SET lease_ms = {guarded}
+            WHERE name = {text} AND format = {format} AND strategy = 'mark' AND owner = {text}""";
 
     public static Marks of(String table, String text) {
         return of(table, text, "1 = 1");
@@ -36,17 +48,9 @@ public record Marks(String raise, String read, String insert, String confirm) {
      * @param guard a condition that every write evaluates for its effect; it is true, or fails the statement
      */
     public static Marks of(String table, String text, String guard) {
-        String lease = "CASE WHEN " + guard + " THEN 0 END";
-        String update = "UPDATE " + table + " SET lease_ms = " + lease;
-        String where =
-                " WHERE name = " + text + " AND format = " + StoredLayout.FORMAT + " AND strategy = '" + STRATEGY + "'";
-        return new Marks(
-                update + ", token = ?, owner = " + text + where + " AND owner <> " + text + " AND token <= ?",
-                "SELECT format, strategy, owner, token FROM " + table + " WHERE name = " + text,
-                "INSERT INTO " + table + " (name, format, strategy, token, owner, lease_ms, until_ms) VALUES (" + text
-                        + ", " + StoredLayout.FORMAT + ", '" + STRATEGY + "', ?, " + text + ", " + lease + ", " + NEVER
-                        + ")",
-                update + where + " AND owner = " + text);
+        Sql sql = Sql.on(table).with("text", text).with("guarded", "CASE WHEN " + guard + " THEN 0 END");
+        String read = sql.fill("SELECT format, strategy, owner, token FROM {table} WHERE name = {text}");
+        return new Marks(sql.fill(RAISE), read, sql.fill(INSERT), sql.fill(CONFIRM));
     }
 
     /** See {@link dev.mortise.lock.spi.LockBackend#advance}. A write is repeated only if it certainly had no effect. */
