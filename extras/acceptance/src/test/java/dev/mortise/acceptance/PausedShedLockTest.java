@@ -56,7 +56,7 @@ class PausedShedLockTest {
     public static void main(String[] arguments) throws InterruptedException {
         LockProvider provider = new MortiseLockProvider(LockClient.connect(arguments[0], SHORT_LEASE));
         Instant began = Instant.now();
-        lock(provider).orElseThrow();
+        var _ = lock(provider).orElseThrow();
         System.out.println("began " + began);
         Thread.currentThread().join();
     }
