@@ -23,7 +23,10 @@ public final class Interrupts {
         DEFERRED.remove(Thread.currentThread());
     }
 
-    /** An interrupt closes the socket that a virtual thread uses, which a driver reports as a lost connection. */
+    /**
+     * Reports the interrupt of a virtual thread whose request has failed. An interrupt closes the socket that such a thread
+     * uses, which a driver reports as a lost connection.
+     */
     public static void throwIfCauseOf(RuntimeException failure) throws InterruptedException {
         if (Thread.currentThread().isVirtual() && Thread.interrupted()) {
             InterruptedException interrupted = new InterruptedException();
