@@ -2,7 +2,7 @@ package dev.mortise.lock;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.internal.concurrent.Threads;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;

@@ -3,7 +3,7 @@ package dev.mortise.lock;
 import static dev.mortise.lock.ChildLoader.onCommonPool;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.internal.concurrent.Threads;
 import java.net.URL;
 import java.net.URLClassLoader;
 import java.nio.file.Files;

@@ -7,10 +7,10 @@ import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 
 import dev.mortise.lock.internal.Inputs;
 import dev.mortise.lock.internal.NameEncoding;
-import dev.mortise.lock.internal.StoreAddress;
-import dev.mortise.lock.internal.TextFile;
-import dev.mortise.lock.internal.TlsOptions;
 import dev.mortise.lock.internal.UriText;
+import dev.mortise.lock.internal.config.StoreAddress;
+import dev.mortise.lock.internal.config.TextFile;
+import dev.mortise.lock.internal.config.TlsOptions;
 import dev.mortise.lock.internal.engine.Ticket;
 import dev.mortise.lock.internal.recipe.ReservationId;
 import dev.mortise.lock.spi.Claim;

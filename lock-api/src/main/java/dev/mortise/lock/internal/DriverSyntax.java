@@ -12,7 +12,7 @@ import java.util.stream.Collectors;
  * Where the URIs of MongoDB, H2 and MariaDB differ from the general syntax. This is in the core, and not in their
  * providers, because the command line must hide a URI's secrets even if no provider is loaded.
  */
-enum DriverSyntax {
+public enum DriverSyntax {
     GENERAL,
 
     /** Users copy these URIs from their driver, which ignores the case of names, and accepts more separators. */
@@ -52,7 +52,7 @@ enum DriverSyntax {
     private static final Pattern H2_SETTING = Pattern.compile("(?s);(?:\\\\.|[^;])*+");
     private static final Set<String> ALSO_H2_SETTINGS = Set.of("user", "password", "schema");
 
-    static DriverSyntax of(String scheme) {
+    public static DriverSyntax of(String scheme) {
         return switch (scheme) {
             case "mongodb", "mongodb+srv" -> MONGODB;
             case "jdbc:h2" -> H2;
@@ -89,13 +89,13 @@ enum DriverSyntax {
     }
 
     /** Whether an option of ours stands among H2's settings, where it would have no effect. */
-    static boolean isAmongH2Settings(String settings, String option) {
+    public static boolean isAmongH2Settings(String settings, String option) {
         return settings.contains("?" + option + "=")
                 || (!ALSO_H2_SETTINGS.contains(option) && settings.contains(";" + option + "="));
     }
 
     /** Writes the known options of a MongoDB URI in our syntax. Unknown ones may be parts of a password, and stay. */
-    static UriText fromMongoDb(UriText uri, Set<String> known) {
+    public static UriText fromMongoDb(UriText uri, Set<String> known) {
         List<UriText.Pair> strict = new ArrayList<>();
         for (UriText.Pair pair : uri.pairs()) {
             String name = mongoDbSpelling(pair.name(), known);
@@ -110,7 +110,7 @@ enum DriverSyntax {
         return uri.withPairs(strict);
     }
 
-    static String mongoDbSpelling(String name, Set<String> known) {
+    public static String mongoDbSpelling(String name, Set<String> known) {
         return known.stream().filter(name::equalsIgnoreCase).findFirst().orElse(name);
     }
 }

@@ -1,6 +1,5 @@
 package dev.mortise.lock.internal;
 
-import dev.mortise.lock.spi.Claim;
 import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
 import java.util.regex.Matcher;
@@ -36,7 +35,7 @@ public final class Inputs {
 
     /** The text for a message: printable, and no longer than a line. */
     public static String shown(String text) {
-        return shortened(Claim.printable(shortened(text, LINE)), LINE);
+        return shortened(printable(shortened(text, LINE)), LINE);
     }
 
     /** Shortens a message in which other code, such as a driver, may have quoted its input in full. */
@@ -74,5 +73,23 @@ public final class Inputs {
     /** Whether the JVM replaced bytes of the working directory's name that its locale cannot decode. */
     public static boolean isWorkingDirectoryGarbled() {
         return System.getProperty("user.dir", "").indexOf('\ufffd') >= 0;
+    }
+
+    /** Escapes each character that could control a terminal or a log. */
+    public static String printable(String text) {
+        StringBuilder out = new StringBuilder(text.length());
+        text.codePoints().forEach(c -> {
+            switch (Character.getType(c)) {
+                case Character.CONTROL,
+                        Character.FORMAT,
+                        Character.SURROGATE,
+                        Character.LINE_SEPARATOR,
+                        Character.PARAGRAPH_SEPARATOR,
+                        Character.PRIVATE_USE,
+                        Character.UNASSIGNED -> out.append(String.format("\\u%04x", c));
+                default -> out.appendCodePoint(c);
+            }
+        });
+        return out.toString();
     }
 }

@@ -5,10 +5,10 @@ import dev.mortise.lock.etcd.internal.transport.Entry;
 import dev.mortise.lock.etcd.internal.transport.Ops;
 import dev.mortise.lock.etcd.internal.transport.Requests;
 import dev.mortise.lock.etcd.internal.transport.Transport.Result;
-import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.internal.Effect;
-import dev.mortise.lock.internal.StoreFailure;
-import dev.mortise.lock.internal.Uninterrupted;
+import dev.mortise.lock.internal.call.Effect;
+import dev.mortise.lock.internal.call.StoreFailure;
+import dev.mortise.lock.internal.call.UninterruptibleCalls;
+import dev.mortise.lock.internal.concurrent.Deadline;
 import dev.mortise.lock.spi.Claim;
 import io.etcd.jetcd.api.TxnRequest;
 import java.util.List;
@@ -34,7 +34,7 @@ final class Marks {
     OptionalLong advance(Claim by, long from, long to) {
         String key = StoredLayout.mark(settings.prefix(), by.name());
         String operation = (from < 0 ? "read" : "set") + " the mark of " + settings.keys(by.name());
-        return Uninterrupted.call(requests.shown(), operation, settings.budget(), limit -> {
+        return UninterruptibleCalls.call(requests.shown(), operation, settings.budget(), limit -> {
             List<Entry> stored = read(key, limit);
             for (boolean unanswered = false; ; ) {
                 Mark mark = stored.isEmpty() ? Mark.NONE : Mark.of(stored.get(0).value());

@@ -2,10 +2,10 @@ package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.etcd.internal.transport.KeyWatch;
 import dev.mortise.lock.etcd.internal.transport.Requests;
-import dev.mortise.lock.internal.Backoff;
-import dev.mortise.lock.internal.Deadline;
 import dev.mortise.lock.internal.Nanos;
-import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.call.StoreFailure;
+import dev.mortise.lock.internal.concurrent.Backoff;
+import dev.mortise.lock.internal.concurrent.Deadline;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 

@@ -4,10 +4,10 @@ import dev.mortise.lock.etcd.internal.transport.Entry;
 import dev.mortise.lock.etcd.internal.transport.Ops;
 import dev.mortise.lock.etcd.internal.transport.Requests;
 import dev.mortise.lock.etcd.internal.transport.Transport.Result;
-import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.internal.Effect;
-import dev.mortise.lock.internal.StoreFailure;
-import dev.mortise.lock.internal.Uninterrupted;
+import dev.mortise.lock.internal.call.Effect;
+import dev.mortise.lock.internal.call.StoreFailure;
+import dev.mortise.lock.internal.call.UninterruptibleCalls;
+import dev.mortise.lock.internal.concurrent.Deadline;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import io.etcd.jetcd.api.RangeRequest;
@@ -45,7 +45,7 @@ final class Release {
     boolean release(Claim claim, @Nullable Successor successor) {
         StoredLayout keys = settings.keys(claim.name());
         ClaimState state = claims.get(claim);
-        return Uninterrupted.call(requests.shown(), "release " + keys, settings.budget(), limit -> {
+        return UninterruptibleCalls.call(requests.shown(), "release " + keys, settings.budget(), limit -> {
             if (state == null) {
                 return delete(keys, claim, null, false, limit);
             }

@@ -1,6 +1,6 @@
 package dev.mortise.lock.etcd;
 
-import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.concurrent.Deadline;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import java.time.Duration;

@@ -7,7 +7,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.RealTime;
-import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.concurrent.Deadline;
 import dev.mortise.lock.jdbc.internal.sql.Dialect;
 import dev.mortise.lock.jdbc.internal.table.TableBackend;
 import dev.mortise.lock.spi.LockBackend;

@@ -8,7 +8,7 @@ import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
 import dev.mortise.lock.RealTime;
-import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.internal.concurrent.Threads;
 import dev.mortise.lock.jdbc.TestStore.Kind;
 import java.nio.file.Path;
 import java.sql.Connection;

@@ -1,12 +1,12 @@
 package dev.mortise.lock.jdbc;
 
-import dev.mortise.lock.tck.internal.process.SqlNumbers;
 import dev.mortise.lock.jdbc.internal.h2.H2Dialect;
 import dev.mortise.lock.jdbc.internal.mysql.MariaDbDialect;
 import dev.mortise.lock.jdbc.internal.mysql.MySqlDialect;
 import dev.mortise.lock.jdbc.internal.postgres.PostgresDialect;
 import dev.mortise.lock.jdbc.internal.sql.Ddl;
 import dev.mortise.lock.jdbc.internal.sqlite.SqliteDialect;
+import dev.mortise.lock.tck.internal.process.SqlNumbers;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.SQLException;

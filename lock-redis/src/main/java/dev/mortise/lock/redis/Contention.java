@@ -1,6 +1,6 @@
 package dev.mortise.lock.redis;
 
-import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.concurrent.Deadline;
 import dev.mortise.lock.redis.internal.connection.Waiters;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;

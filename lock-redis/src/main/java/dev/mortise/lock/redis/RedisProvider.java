@@ -1,6 +1,6 @@
 package dev.mortise.lock.redis;
 
-import dev.mortise.lock.internal.TlsOptions;
+import dev.mortise.lock.internal.config.TlsOptions;
 import dev.mortise.lock.redis.internal.connection.ClientConfig;
 import dev.mortise.lock.redis.internal.connection.Connections;
 import dev.mortise.lock.redis.internal.connection.JedisVersion;

@@ -1,10 +1,10 @@
 package dev.mortise.lock.redis;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.internal.Effect;
-import dev.mortise.lock.internal.StoreFailure;
-import dev.mortise.lock.internal.Uninterrupted;
+import dev.mortise.lock.internal.call.Effect;
+import dev.mortise.lock.internal.call.StoreFailure;
+import dev.mortise.lock.internal.call.UninterruptibleCalls;
+import dev.mortise.lock.internal.concurrent.Deadline;
 import dev.mortise.lock.redis.internal.connection.Pipelines;
 import dev.mortise.lock.redis.internal.connection.Replies;
 import dev.mortise.lock.redis.internal.connection.Script;
@@ -49,7 +49,7 @@ final class Release {
     boolean release(Claim claim) {
         StoredLayout keys = settings.keys(claim.name());
         Duration limit = settings.context().callTimeout();
-        Object response = Uninterrupted.call(settings.store(), "release " + keys, limit, wait -> {
+        Object response = UninterruptibleCalls.call(settings.store(), "release " + keys, limit, wait -> {
             Object value = pipelines
                     .run(
                             settings.slot(keys),

@@ -1,6 +1,6 @@
 package dev.mortise.lock.redis;
 
-import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.internal.concurrent.Threads;
 import java.io.BufferedInputStream;
 import java.io.EOFException;
 import java.io.IOException;

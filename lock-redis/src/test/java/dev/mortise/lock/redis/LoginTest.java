@@ -7,7 +7,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
 import dev.mortise.lock.RealTime;
-import dev.mortise.lock.internal.StoreAddress;
+import dev.mortise.lock.internal.config.StoreAddress;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;

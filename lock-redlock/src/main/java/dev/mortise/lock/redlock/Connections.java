@@ -1,7 +1,7 @@
 package dev.mortise.lock.redlock;
 
-import dev.mortise.lock.internal.TlsFailures;
-import dev.mortise.lock.internal.TlsOptions;
+import dev.mortise.lock.internal.call.TlsFailures;
+import dev.mortise.lock.internal.config.TlsOptions;
 import dev.mortise.lock.redlock.internal.protocol.Alarm;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.socket.nio.NioDatagramChannel;

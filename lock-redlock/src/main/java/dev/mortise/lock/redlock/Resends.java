@@ -1,7 +1,7 @@
 package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.concurrent.Deadline;
 import dev.mortise.lock.redlock.internal.protocol.Node;
 import dev.mortise.lock.spi.BackendContext;
 import org.jspecify.annotations.Nullable;

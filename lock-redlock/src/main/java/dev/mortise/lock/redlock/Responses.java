@@ -1,6 +1,6 @@
 package dev.mortise.lock.redlock;
 
-import dev.mortise.lock.internal.ResponseTime;
+import dev.mortise.lock.internal.concurrent.ResponseTime;
 
 /** Tells a slow server from a dead one, by its recent responses. Times are from {@link System#nanoTime}. Thread-safe. */
 final class Responses {

@@ -8,7 +8,7 @@ import dev.mortise.lock.ClockShim;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.RealTime;
-import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.call.StoreFailure;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.redlock.internal.protocol.Node;
 import dev.mortise.lock.redlock.internal.protocol.Node.Answer;

@@ -8,7 +8,7 @@ import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.Slow;
-import dev.mortise.lock.internal.AcquireLimit;
+import dev.mortise.lock.internal.call.AcquireLimit;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;

@@ -1,7 +1,7 @@
 package dev.mortise.lock.tck;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.internal.StoreAddress;
+import dev.mortise.lock.internal.config.StoreAddress;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;

@@ -2,7 +2,7 @@ package dev.mortise.lock.tck;
 
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.internal.concurrent.Threads;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;

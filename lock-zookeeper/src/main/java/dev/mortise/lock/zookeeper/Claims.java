@@ -1,6 +1,6 @@
 package dev.mortise.lock.zookeeper;
 
-import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.call.StoreFailure;
 import dev.mortise.lock.spi.Claim;
 import java.util.Collection;
 import java.util.Collections;

@@ -1,7 +1,7 @@
 package dev.mortise.lock.zookeeper;
 
 import dev.mortise.lock.internal.Inputs;
-import dev.mortise.lock.internal.TlsOptions;
+import dev.mortise.lock.internal.config.TlsOptions;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Guarantees;

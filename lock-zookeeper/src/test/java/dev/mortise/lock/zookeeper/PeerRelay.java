@@ -1,7 +1,7 @@
 package dev.mortise.lock.zookeeper;
 
-import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.internal.concurrent.Deadline;
+import dev.mortise.lock.internal.concurrent.Threads;
 import java.io.DataInputStream;
 import java.io.DataOutputStream;
 import java.io.IOException;

@@ -7,7 +7,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.RealTime;
 import dev.mortise.lock.TlsSuite;
-import dev.mortise.lock.internal.TlsOptions;
+import dev.mortise.lock.internal.config.TlsOptions;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreUri;
 import java.net.InetAddress;

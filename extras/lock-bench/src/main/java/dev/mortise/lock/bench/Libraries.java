@@ -5,7 +5,7 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.bench.Session.LockHandle;
-import dev.mortise.lock.internal.Retries;
+import dev.mortise.lock.internal.call.RetryLoop;
 import io.lettuce.core.resource.ClientResources;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
@@ -57,7 +57,7 @@ final class Libraries {
 
     /** Retries, because the first response can exceed the call timeout while all peers' processes start at once. */
     private static LockClient connect(String uri, Map<String, String> options) {
-        return Retries.on(LockStoreException.class, (e, attempts) -> attempts < 5)
+        return RetryLoop.on(LockStoreException.class, (e, attempts) -> attempts < 5)
                 .call(() -> LockClient.connect(uri, options));
     }
 

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.internal.StoreAddress;
+import dev.mortise.lock.internal.config.StoreAddress;
 import dev.mortise.lock.spi.Providers;
 import dev.mortise.lock.spi.StoreUri;
 import java.io.IOException;

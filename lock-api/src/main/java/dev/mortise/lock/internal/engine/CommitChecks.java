@@ -1,7 +1,7 @@
 package dev.mortise.lock.internal.engine;
 
 import dev.mortise.lock.LockListener;
-import dev.mortise.lock.internal.CommitCheck;
+import dev.mortise.lock.internal.call.CommitCheck;
 import java.util.List;
 
 /** The checks with which a framework refuses a call inside its caller's transaction. Immutable. */

@@ -1,9 +1,9 @@
 package dev.mortise.lock.internal.recipe;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.internal.Backoff;
-import dev.mortise.lock.internal.LateGrant;
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.call.LateGrant;
+import dev.mortise.lock.internal.concurrent.Backoff;
 import dev.mortise.lock.internal.engine.EngineContext;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;

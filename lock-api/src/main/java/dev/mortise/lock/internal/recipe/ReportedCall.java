@@ -3,8 +3,8 @@ package dev.mortise.lock.internal.recipe;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockEvent;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.internal.Interrupts;
 import dev.mortise.lock.internal.Nanos;
+import dev.mortise.lock.internal.concurrent.DeferredInterrupts;
 import dev.mortise.lock.internal.engine.DerivedLease;
 import dev.mortise.lock.internal.engine.Engine;
 import dev.mortise.lock.internal.engine.EngineContext;
@@ -36,7 +36,7 @@ public final class ReportedCall {
             try {
                 return steps.send();
             } catch (LockStoreException e) {
-                Interrupts.throwIfCauseOf(e);
+                DeferredInterrupts.throwIfCauseOf(e);
                 throw e;
             }
         } catch (InterruptedException | RuntimeException e) {

@@ -1,7 +1,7 @@
 package dev.mortise.lock.tck.testing;
 
 import dev.mortise.lock.ChildJvm;
-import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.concurrent.Deadline;
 import dev.mortise.lock.tck.Faults;
 import java.io.File;
 import java.io.IOException;

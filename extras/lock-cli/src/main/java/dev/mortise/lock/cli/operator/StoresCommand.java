@@ -6,7 +6,7 @@ import dev.mortise.lock.Stakes;
 import dev.mortise.lock.cli.console.Failure;
 import dev.mortise.lock.cli.console.Json;
 import dev.mortise.lock.cli.console.Text;
-import dev.mortise.lock.internal.ClientOptions;
+import dev.mortise.lock.internal.config.ClientOptions;
 import dev.mortise.lock.spi.BackendProvider;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.Option;

@@ -1,8 +1,8 @@
 package dev.mortise.lock.cli.store;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.internal.ClientOptions;
-import dev.mortise.lock.internal.Retries;
+import dev.mortise.lock.internal.call.RetryLoop;
+import dev.mortise.lock.internal.config.ClientOptions;
 import java.time.Duration;
 import java.util.function.Supplier;
 
@@ -23,7 +23,7 @@ public final class ReadRetries {
 
     public <T> T read(Supplier<T> attempt) {
         long end = System.nanoTime() + window.toNanos();
-        return Retries.on(LockStoreException.class, (e, attempts) -> e.isTransient() && pauseBefore(end))
+        return RetryLoop.on(LockStoreException.class, (e, attempts) -> e.isTransient() && pauseBefore(end))
                 .call(attempt::get);
     }
 

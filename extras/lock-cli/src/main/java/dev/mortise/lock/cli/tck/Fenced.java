@@ -1,8 +1,8 @@
 package dev.mortise.lock.cli.tck;
 
-import dev.mortise.lock.tck.internal.process.SqlNumbers;
 import dev.mortise.lock.jdbc.JdbcFence;
 import dev.mortise.lock.jdbc.StaleTokenException;
+import dev.mortise.lock.tck.internal.process.SqlNumbers;
 import java.io.IOException;
 import java.io.Reader;
 import java.nio.file.Files;

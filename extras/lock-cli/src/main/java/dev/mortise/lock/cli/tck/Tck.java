@@ -7,7 +7,7 @@ import dev.mortise.lock.cli.console.Failure;
 import dev.mortise.lock.cli.console.Text;
 import dev.mortise.lock.cli.store.Store;
 import dev.mortise.lock.internal.Inputs;
-import dev.mortise.lock.internal.TextFile;
+import dev.mortise.lock.internal.config.TextFile;
 import dev.mortise.lock.tck.TckRun;
 import java.io.IOException;
 import java.io.PrintStream;

@@ -1,7 +1,7 @@
 package dev.mortise.lock.etcd.internal.transport;
 
-import dev.mortise.lock.internal.Effect;
-import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.call.Effect;
+import dev.mortise.lock.internal.call.StoreFailure;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.atomic.AtomicLong;
 

@@ -1,6 +1,6 @@
 package dev.mortise.lock.etcd.internal.transport;
 
-import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.concurrent.Deadline;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeoutException;

@@ -1,6 +1,6 @@
 package dev.mortise.lock.jdbc.internal.mysql;
 
-import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.concurrent.Deadline;
 import dev.mortise.lock.jdbc.internal.connection.Session;
 import dev.mortise.lock.jdbc.internal.sql.StalledCommits;
 import java.sql.ResultSet;

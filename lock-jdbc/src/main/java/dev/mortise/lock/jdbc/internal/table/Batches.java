@@ -1,9 +1,9 @@
 package dev.mortise.lock.jdbc.internal.table;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.internal.Combiner;
-import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.call.Combiner;
+import dev.mortise.lock.internal.call.StoreFailure;
+import dev.mortise.lock.internal.concurrent.Deadline;
 import dev.mortise.lock.jdbc.internal.sql.BatchDialect;
 import dev.mortise.lock.jdbc.internal.sql.BatchStatements;
 import dev.mortise.lock.jdbc.internal.sql.BatchStatements.Entry;

@@ -1,7 +1,7 @@
 package dev.mortise.lock.redis.internal.connection;
 
-import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.call.StoreFailure;
+import dev.mortise.lock.internal.concurrent.Deadline;
 import java.util.Collections;
 import java.util.Map;
 import java.util.Set;

@@ -1,7 +1,7 @@
 package dev.mortise.lock.redis.internal.connection;
 
-import dev.mortise.lock.internal.Effect;
-import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.call.Effect;
+import dev.mortise.lock.internal.call.StoreFailure;
 import org.jspecify.annotations.Nullable;
 import redis.clients.jedis.exceptions.JedisConnectionException;
 

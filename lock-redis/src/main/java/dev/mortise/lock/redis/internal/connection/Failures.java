@@ -1,7 +1,7 @@
 package dev.mortise.lock.redis.internal.connection;
 
-import dev.mortise.lock.internal.Effect;
-import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.call.Effect;
+import dev.mortise.lock.internal.call.StoreFailure;
 import java.util.Locale;
 import java.util.Set;
 import java.util.regex.Matcher;

@@ -1,6 +1,6 @@
 package dev.mortise.lock.redlock.internal.protocol;
 
-import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.call.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Node.Admission;
 import dev.mortise.lock.redlock.internal.protocol.Node.ServerState;
 import java.util.List;

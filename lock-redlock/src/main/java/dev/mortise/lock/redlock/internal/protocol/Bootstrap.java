@@ -2,7 +2,7 @@ package dev.mortise.lock.redlock.internal.protocol;
 
 import static dev.mortise.lock.redlock.internal.protocol.Quorum.MILLI;
 
-import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.call.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Node.Admission;
 import dev.mortise.lock.redlock.internal.protocol.Node.ServerState;
 import dev.mortise.lock.redlock.internal.protocol.Node.Terms;

@@ -2,7 +2,7 @@ package dev.mortise.lock.redlock.internal.protocol;
 
 import static dev.mortise.lock.redlock.internal.protocol.Quorum.MILLI;
 
-import dev.mortise.lock.internal.Backoff;
+import dev.mortise.lock.internal.concurrent.Backoff;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;

@@ -1,6 +1,6 @@
 package dev.mortise.lock.redlock.internal.protocol;
 
-import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.call.StoreFailure;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;

@@ -1,6 +1,6 @@
 package dev.mortise.lock.redlock.internal.protocol;
 
-import dev.mortise.lock.internal.Effect;
+import dev.mortise.lock.internal.call.Effect;
 import dev.mortise.lock.redlock.internal.protocol.Node.Admission;
 import dev.mortise.lock.redlock.internal.protocol.Node.Roster;
 import dev.mortise.lock.redlock.internal.protocol.Node.ServerState;

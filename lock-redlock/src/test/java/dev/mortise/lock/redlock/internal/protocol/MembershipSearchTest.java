@@ -2,7 +2,7 @@ package dev.mortise.lock.redlock.internal.protocol;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.internal.Effect;
+import dev.mortise.lock.internal.call.Effect;
 import dev.mortise.lock.redlock.internal.protocol.Node.Admission;
 import dev.mortise.lock.redlock.internal.protocol.Node.Roster;
 import dev.mortise.lock.redlock.internal.protocol.Node.ServerState;

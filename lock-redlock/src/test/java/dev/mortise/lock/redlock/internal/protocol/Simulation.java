@@ -1,7 +1,7 @@
 package dev.mortise.lock.redlock.internal.protocol;
 
-import dev.mortise.lock.internal.Effect;
-import dev.mortise.lock.internal.StoreFailure;
+import dev.mortise.lock.internal.call.Effect;
+import dev.mortise.lock.internal.call.StoreFailure;
 import dev.mortise.lock.redlock.internal.protocol.Node.Admission;
 import dev.mortise.lock.redlock.internal.protocol.Node.Answer;
 import dev.mortise.lock.redlock.internal.protocol.Node.Kept;

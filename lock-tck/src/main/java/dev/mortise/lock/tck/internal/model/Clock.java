@@ -1,6 +1,6 @@
 package dev.mortise.lock.tck.internal.model;
 
-import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.internal.concurrent.Threads;
 import java.util.concurrent.TimeUnit;
 
 /** The clock of a run: the machine's, or a virtual one in the TCK's own tests. */

@@ -1,6 +1,6 @@
 package dev.mortise.lock.tck.internal.model;
 
-import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.internal.concurrent.Threads;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.concurrent.TimeUnit;

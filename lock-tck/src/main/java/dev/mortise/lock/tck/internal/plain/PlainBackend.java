@@ -1,7 +1,7 @@
 package dev.mortise.lock.tck.internal.plain;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.internal.concurrent.Threads;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;

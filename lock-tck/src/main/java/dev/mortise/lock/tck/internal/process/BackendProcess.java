@@ -1,8 +1,8 @@
 package dev.mortise.lock.tck.internal.process;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.internal.ClientOptions;
-import dev.mortise.lock.internal.StoreAddress;
+import dev.mortise.lock.internal.config.ClientOptions;
+import dev.mortise.lock.internal.config.StoreAddress;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;

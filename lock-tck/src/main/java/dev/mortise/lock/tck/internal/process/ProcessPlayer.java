@@ -1,6 +1,6 @@
 package dev.mortise.lock.tck.internal.process;
 
-import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.internal.concurrent.Threads;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.tck.Fault;
 import dev.mortise.lock.tck.Faults;

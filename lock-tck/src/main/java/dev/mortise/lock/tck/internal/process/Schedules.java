@@ -1,7 +1,7 @@
 package dev.mortise.lock.tck.internal.process;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.internal.concurrent.Threads;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.tck.Fault;

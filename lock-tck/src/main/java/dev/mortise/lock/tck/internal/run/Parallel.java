@@ -1,6 +1,6 @@
 package dev.mortise.lock.tck.internal.run;
 
-import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.internal.concurrent.Threads;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.ExecutionException;

@@ -1,7 +1,7 @@
 package dev.mortise.lock.tck.internal.run;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.internal.Retries;
+import dev.mortise.lock.internal.call.RetryLoop;
 import dev.mortise.lock.spi.LockBackend;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.InvocationTargetException;
@@ -12,10 +12,10 @@ import org.jspecify.annotations.Nullable;
 
 /** The retries of single calls. On a busy machine, any call to a healthy store may time out. */
 public final class Timeouts {
-    private static final Retries.Policy<Throwable> POLICY = (thrown, attempts) ->
+    private static final RetryLoop.Policy<Throwable> POLICY = (thrown, attempts) ->
             isTransient(thrown) && attempts < 3 && !Thread.currentThread().isInterrupted();
 
-    public static final Retries RETRIES = Retries.on(LockStoreException.class, POLICY::retries);
+    public static final RetryLoop RETRIES = RetryLoop.on(LockStoreException.class, POLICY::retries);
 
     private Timeouts() {}
 

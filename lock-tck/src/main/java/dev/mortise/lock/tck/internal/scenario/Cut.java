@@ -1,6 +1,6 @@
 package dev.mortise.lock.tck.internal.scenario;
 
-import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.internal.concurrent.Threads;
 import java.util.Collection;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;

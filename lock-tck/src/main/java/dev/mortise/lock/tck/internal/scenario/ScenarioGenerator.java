@@ -1,6 +1,6 @@
 package dev.mortise.lock.tck.internal.scenario;
 
-import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.internal.concurrent.Threads;
 import dev.mortise.lock.tck.Fault;
 import java.util.HashSet;
 import java.util.Iterator;

@@ -1,6 +1,6 @@
 package dev.mortise.lock.zookeeper.internal.connection;
 
-import dev.mortise.lock.internal.Deadline;
+import dev.mortise.lock.internal.concurrent.Deadline;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.UnknownHostException;

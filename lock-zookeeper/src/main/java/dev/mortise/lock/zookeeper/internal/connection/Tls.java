@@ -1,8 +1,8 @@
 package dev.mortise.lock.zookeeper.internal.connection;
 
-import dev.mortise.lock.internal.TextFile;
-import dev.mortise.lock.internal.TlsFailures;
-import dev.mortise.lock.internal.TlsOptions;
+import dev.mortise.lock.internal.call.TlsFailures;
+import dev.mortise.lock.internal.config.TextFile;
+import dev.mortise.lock.internal.config.TlsOptions;
 import dev.mortise.lock.spi.Option;
 import dev.mortise.lock.spi.StoreUri;
 import java.io.File;

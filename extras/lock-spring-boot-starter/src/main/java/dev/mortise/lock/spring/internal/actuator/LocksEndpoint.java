@@ -2,7 +2,7 @@ package dev.mortise.lock.spring.internal.actuator;
 
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.internal.Overview;
+import dev.mortise.lock.internal.call.Overview;
 import dev.mortise.lock.spi.Holder;
 import java.util.LinkedHashMap;
 import java.util.Locale;

@@ -1,8 +1,8 @@
 package dev.mortise.lock.spring.internal.call;
 
 import dev.mortise.lock.LeaseLostException;
-import dev.mortise.lock.internal.Deadline;
-import dev.mortise.lock.internal.Threads;
+import dev.mortise.lock.internal.concurrent.Deadline;
+import dev.mortise.lock.internal.concurrent.Threads;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;

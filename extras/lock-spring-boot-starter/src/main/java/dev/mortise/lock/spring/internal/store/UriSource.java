@@ -1,7 +1,7 @@
 package dev.mortise.lock.spring.internal.store;
 
-import dev.mortise.lock.internal.ClientOptions;
-import dev.mortise.lock.internal.StoreAddress;
+import dev.mortise.lock.internal.config.ClientOptions;
+import dev.mortise.lock.internal.config.StoreAddress;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.LockBackend;

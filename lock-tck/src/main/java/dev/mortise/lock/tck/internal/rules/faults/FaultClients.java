@@ -1,6 +1,6 @@
 package dev.mortise.lock.tck.internal.rules.faults;
 
-import dev.mortise.lock.internal.Retries;
+import dev.mortise.lock.internal.call.RetryLoop;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -87,7 +87,7 @@ final class FaultClients {
     /** Connects to a healthy store, with retries because a busy machine can cause timeouts. */
     Recorder.Client connectWithRetries(int number) throws InterruptedException {
         long until = System.nanoTime() + delays.longest().toNanos();
-        return Retries.on(RuntimeException.class, (e, attempts) -> System.nanoTime() - until <= 0)
+        return RetryLoop.on(RuntimeException.class, (e, attempts) -> System.nanoTime() - until <= 0)
                 .callInterruptibly(Duration.ofMillis(50), () -> connect(number));
     }
 

@@ -5,7 +5,7 @@ import static dev.mortise.lock.tck.internal.rules.faults.FaultLocks.WATCHED;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.internal.Retries;
+import dev.mortise.lock.internal.call.RetryLoop;
 import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.tck.Fault;
 import dev.mortise.lock.tck.internal.model.Delays;
@@ -46,7 +46,7 @@ final class FaultHolder {
     /** Acquires the lock, with retries: on a busy machine, even a call to a healthy store may time out. */
     private Lease acquire() throws InterruptedException {
         long until = System.nanoTime() + delays.longest().toNanos();
-        return Retries.on(LockStoreException.class, (e, attempts) -> System.nanoTime() - until <= 0)
+        return RetryLoop.on(LockStoreException.class, (e, attempts) -> System.nanoTime() - until <= 0)
                 .call(() -> locks.lock(clients.prefix + WATCHED).tryAcquire(delays.longest()))
                 .orElseThrow(() -> new IllegalStateException("a free lock was not granted: see rule 1.2"));
     }
