@@ -55,7 +55,7 @@ public class ReactiveApplication {
         return new DataSourceTransactionManager(new DriverManagerDataSource(url));
     }
 
-    /** The sample of {@code docs/spring-reactive.md}. */
+    /** The sample of {@code docs/spring/reactive.md}. */
     @Service
     public static class Bank {
         private final Accounts accounts;

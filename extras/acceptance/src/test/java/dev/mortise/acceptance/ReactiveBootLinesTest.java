@@ -73,7 +73,7 @@ class ReactiveBootLinesTest {
                 "kotlin/Reactive.kt",
                 sample(
                         "reactive",
-                        "spring-reactive.md",
+                        "spring/reactive.md",
                         "kotlinx.coroutines.future.*",
                         "kotlinx.coroutines.reactor.ReactorContext",
                         "kotlinx.coroutines.supervisorScope",

@@ -4,7 +4,7 @@ import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.StoreTck;
 
 /**
- * Checks the rules of {@code docs/spec.md} on three members, with clients on different members. The short run uses one.
+ * Checks the rules of {@code docs/tck/spec.md} on three members, with clients on different members. The short run uses one.
  */
 class ThreeMembersTckTest extends StoreTck {
     @Override

@@ -4,7 +4,7 @@ import dev.mortise.lock.RealTime;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.StoreTck;
 
-/** Runs the kit against a Cluster, to check all rules of {@code docs/spec.md}. */
+/** Runs the kit against a Cluster, to check all rules of {@code docs/tck/spec.md}. */
 @RealTime
 class RedisClusterTckTest extends StoreTck {
     @Override

@@ -3,7 +3,7 @@ package dev.mortise.lock.redis;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.StoreTck;
 
-/** Runs the kit against a single server, to check all rules of {@code docs/spec.md}. */
+/** Runs the kit against a single server, to check all rules of {@code docs/tck/spec.md}. */
 class RedisTckTest extends StoreTck {
     @Override
     protected Store store() {

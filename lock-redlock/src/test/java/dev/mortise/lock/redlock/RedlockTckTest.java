@@ -3,7 +3,7 @@ package dev.mortise.lock.redlock;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.StoreTck;
 
-/** Runs the kit against five servers, to check all rules of {@code docs/spec.md}. */
+/** Runs the kit against five servers, to check all rules of {@code docs/tck/spec.md}. */
 class RedlockTckTest extends StoreTck {
     @Override
     protected Store store() {

@@ -22,7 +22,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class SpecTest {
-    private static final Path SPEC = Path.of("..", "docs", "spec.md");
+    private static final Path SPEC = Path.of("..", "docs", "tck", "spec.md");
 
     private static final Map<Character, String> CHAPTERS = Map.ofEntries(
             Map.entry('0', "Declaration and connection"),
@@ -52,15 +52,15 @@ class SpecTest {
             Path proposal = Path.of("target", "spec.md");
             Files.writeString(proposal, spec.substring(0, from) + expected, StandardCharsets.UTF_8);
             throw new AssertionError(
-                    "docs/spec.md differs from Rule.java from its first chapter on. If the change of the"
-                            + " rules is meant: cp lock-tck/target/spec.md docs/spec.md");
+                    "docs/tck/spec.md differs from Rule.java from its first chapter on. If the change of the"
+                            + " rules is meant: cp lock-tck/target/spec.md docs/tck/spec.md");
         }
     }
 
     /** The guide's code is that of examples/backend, which GuidesTest checks. */
     @Test
     void theReferencesSampleCompiles(@TempDir Path folder) throws IOException {
-        String reference = Files.readString(Path.of("../docs/kit.md"));
+        String reference = Files.readString(Path.of("../docs/tck/README.md"));
         Map<String, String> classes = new TreeMap<>();
         Matcher block = Pattern.compile("```java\\n(.*?\\bclass (\\w+).*?)```", Pattern.DOTALL)
                 .matcher(reference);

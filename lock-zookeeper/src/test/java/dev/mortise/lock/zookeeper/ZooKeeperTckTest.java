@@ -3,7 +3,7 @@ package dev.mortise.lock.zookeeper;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.StoreTck;
 
-/** Checks the rules of {@code docs/spec.md} on three servers, with clients on all of them. The short run uses one. */
+/** Checks the rules of {@code docs/tck/spec.md} on three servers, with clients on all of them. The short run uses one. */
 class ZooKeeperTckTest extends StoreTck {
     @Override
     protected Store store() {

@@ -6,7 +6,7 @@ import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 
-/** Checks the rules of {@code docs/spec.md} on three members. */
+/** Checks the rules of {@code docs/tck/spec.md} on three members. */
 @RealTime
 @InCi("the kit's short run on MongoDB")
 class ReplicaSetTckTest extends StoreTck {

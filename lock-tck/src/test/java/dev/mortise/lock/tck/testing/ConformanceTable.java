@@ -19,7 +19,7 @@ import java.util.Set;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 
-/** The table in docs/conformance.md, which lists the only rules that each store may skip or fail. */
+/** The table in docs/tck/conformance.md, which lists the only rules that each store may skip or fail. */
 public final class ConformanceTable {
     /** One store of each kind. CI runs the kit on them with its faults, and plain {@code ./verify} without. */
     public static final Set<String> FULL_IN_CI = Set.of(
@@ -28,7 +28,7 @@ public final class ConformanceTable {
     static final boolean SHORT_REQUESTED = Boolean.getBoolean("mortise.tck.short");
 
     /** A test runs in its module's folder, which is in the root or in {@code extras}. */
-    static final Path FILE = Path.of(Files.exists(Path.of("../pom.xml")) ? ".." : "../..", "docs/conformance.md");
+    static final Path FILE = Path.of(Files.exists(Path.of("../pom.xml")) ? ".." : "../..", "docs/tck/conformance.md");
 
     private static final Pattern RULE = Pattern.compile("\\d+\\.\\d+");
 
@@ -58,7 +58,7 @@ public final class ConformanceTable {
         public void check(JsonObject report) {
             assertThat(rules(report, "failed")).as("%s: broken rules", store).isEmpty();
             assertThat(rules(report, "known").keySet())
-                    .as("%s: known failures, against the table in docs/conformance.md", store)
+                    .as("%s: known failures, against the table in docs/tck/conformance.md", store)
                     .isSubsetOf(knownFailures);
             Map<String, String> untested = rules(report, "skipped");
             Set<String> held = new HashSet<>(rules(report, "passed").keySet());
@@ -68,10 +68,12 @@ public final class ConformanceTable {
             }
             knownFailures.forEach(held::remove);
             assertThat(untested.keySet())
-                    .as("%s: skipped rules, against the table in docs/conformance.md; the reasons: %s", store, untested)
+                    .as(
+                            "%s: skipped rules, against the table in docs/tck/conformance.md; the reasons: %s",
+                            store, untested)
                     .containsExactlyInAnyOrderElementsOf(skipped);
             assertThat(held)
-                    .as("%s: passed rules, against the table in docs/conformance.md", store)
+                    .as("%s: passed rules, against the table in docs/tck/conformance.md", store)
                     .hasSize(passed);
             JsonObject run = report.getAsJsonObject("run");
             assertThat(run.get("generatedScenarios").getAsInt())
@@ -108,8 +110,8 @@ public final class ConformanceTable {
             return rows().stream()
                     .filter(row -> row.test().equals(test.getSimpleName()))
                     .findAny()
-                    .orElseThrow(
-                            () -> new AssertionError("add a row for " + test + " to the table in docs/conformance.md"));
+                    .orElseThrow(() ->
+                            new AssertionError("add a row for " + test + " to the table in docs/tck/conformance.md"));
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
@@ -130,8 +132,8 @@ public final class ConformanceTable {
         Row row = rows().stream()
                 .filter(each -> each.store().equals(store))
                 .findAny()
-                .orElseThrow(
-                        () -> new AssertionError("add a row for '" + store + "' to the table in docs/conformance.md"));
+                .orElseThrow(() ->
+                        new AssertionError("add a row for '" + store + "' to the table in docs/tck/conformance.md"));
         row.check(report);
         return Optional.of(row);
     }

@@ -30,7 +30,7 @@ import java.util.function.Function;
 import java.util.stream.Stream;
 
 /**
- * The content of the JSON report, in the format that docs/internals/kit.md describes.
+ * The content of the JSON report, in the format that docs/internals/tck.md describes.
  *
  * @param replay the command that repeats the run, where {@code {}} stands for {@code seed=…} or {@code replay=…}
  */
