@@ -48,7 +48,6 @@
         <include>CHANGELOG.md</include>
         <include>CONTRIBUTING.md</include>
         <include>*/README.md</include>
-        <include>extras/lock-bench/README.md</include>
         <include>examples/**</include>
         <include>lock-*/src/main/resources/**/*.sql</include>
         <include>lock-*/src/main/resources/**/*.lua</include>
