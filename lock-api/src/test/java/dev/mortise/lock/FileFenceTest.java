@@ -110,7 +110,7 @@ class FileFenceTest {
     }
 
     @Test
-    @RealTime
+    @Thorough
     void threadsKeepNoCopyOfTheFile() throws Exception {
         byte[] content = new byte[LARGE + 1];
         new Random(1).nextBytes(content);
@@ -182,7 +182,7 @@ class FileFenceTest {
     }
 
     @Test
-    @RealTime
+    @Thorough
     void aKilledOrPausedWriterLeavesAWholeFileAndBlocksNobody() throws Exception {
         for (long token = 2; token < 26; token += 2) {
             fence.replace(token - 1, new byte[0]);

@@ -14,7 +14,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Whoever could use a file before a fenced call can use it afterwards, and nobody else. The default umask is 077. */
-@RealTime
+@Thorough
 class FileFenceUsersTest {
     /** The users 61001 and 61002 are in the group 61000, and 61003 is not. */
     private static final int ANN = 61001;

@@ -6,7 +6,7 @@ import java.lang.annotation.RetentionPolicy;
 import java.lang.annotation.Target;
 import org.junit.jupiter.api.Tag;
 
-/** Keeps a {@link RealTime} test in CI, usually because it guards exclusion where no rule of the kit does. */
+/** Lets {@code ./verify --faults} run a {@link Thorough} test, usually because it guards exclusion where no rule of the kit does. */
 @Tag("in-ci")
 @Retention(RetentionPolicy.RUNTIME)
 @Target({ElementType.TYPE, ElementType.METHOD})

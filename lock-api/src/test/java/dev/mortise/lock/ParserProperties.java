@@ -61,7 +61,7 @@ class ParserProperties {
     }
 
     private static Arbitrary<String> repeated(int length, String... parts) {
-        if (!TestLevel.FAULTS.isIncluded()) {
+        if (!TestLevel.THOROUGH.isIncluded()) {
             // jqwik tries each of so few values once.
             return Arbitraries.of(parts).map(part -> part.repeat(length / part.length()));
         }

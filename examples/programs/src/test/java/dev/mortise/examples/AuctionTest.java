@@ -2,12 +2,12 @@ package dev.mortise.examples;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-@RealTime
+@Thorough
 class AuctionTest extends Programs {
     @Test
     void helpListsTheOptions() {

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.redlock.RedlockLocks;
 import dev.mortise.lock.tck.testing.ServerProcess;
@@ -24,7 +24,7 @@ import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The ledger has each order and event once, on the stores without hand-over, whichever process is killed or paused. */
-@Slow("kills and pauses servers for longer than a lease")
+@Thorough("kills and pauses servers for longer than a lease")
 @ParameterizedClass
 @ValueSource(strings = {"zookeeper", "redlock"})
 class BookingsTest extends Programs {

@@ -4,14 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import java.io.IOException;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-@RealTime
+@Thorough
 class ByStakesTest extends Programs {
     private String output(String... arguments) throws IOException {
         List<String> start =

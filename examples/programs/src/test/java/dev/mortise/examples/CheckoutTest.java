@@ -2,7 +2,7 @@ package dev.mortise.examples;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import java.util.List;
@@ -12,7 +12,7 @@ import org.junit.jupiter.api.Test;
 import redis.clients.jedis.Jedis;
 import redis.clients.jedis.params.RestoreParams;
 
-@RealTime
+@Thorough
 class CheckoutTest extends Programs {
     private static final String TAKEN = "409 the seat is taken";
     private static final String ENDED = "409 the order has ended";

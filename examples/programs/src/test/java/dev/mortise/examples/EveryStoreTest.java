@@ -2,7 +2,7 @@ package dev.mortise.examples;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.etcd.EtcdServer;
 import dev.mortise.lock.jdbc.PostgresServer;
 import dev.mortise.lock.redis.RedisServer;
@@ -21,7 +21,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The programs on the stores that their own tests do not use, and through their launcher. */
-@Slow("starts every kind of server, and builds the command line")
+@Thorough("starts every kind of server, and builds the command line")
 class EveryStoreTest extends Programs {
     private String uri(String kind) {
         return switch (kind) {

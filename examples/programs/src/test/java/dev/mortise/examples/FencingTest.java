@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import java.net.URI;
@@ -20,7 +20,7 @@ import redis.clients.jedis.Jedis;
 
 class FencingTest extends Programs {
     @Test
-    @RealTime
+    @Thorough
     void aPausedHolderLosesAnUpdateOnlyWithoutTheFence() {
         ServerProcess demonstration = start(PausedHolder.class, "");
         awaitExit(demonstration);

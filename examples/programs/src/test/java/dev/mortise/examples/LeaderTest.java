@@ -2,11 +2,11 @@ package dev.mortise.examples;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import org.junit.jupiter.api.Test;
 
-@RealTime
+@Thorough
 class LeaderTest extends Programs {
     @Test
     void aFollowerSeesTheLeaderAndSucceedsItWhenItIsKilled() throws Exception {

@@ -2,14 +2,14 @@ package dev.mortise.examples;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import java.time.Instant;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-@RealTime
+@Thorough
 class NightlyJobTest extends Programs {
     private static final Instant FIRST = Instant.parse("2020-01-01T02:00:00Z");
 

@@ -5,7 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.InCi;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.etcd.EtcdServer;
 import dev.mortise.lock.tck.Faults;
 import dev.mortise.lock.tck.testing.ServerProcess;
@@ -19,7 +19,7 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 
 /** Runs the programs of the README and the tutorial as they are printed. */
-@RealTime
+@Thorough
 @InCi("the README's programs")
 class TutorialTest extends Programs {
     @Test

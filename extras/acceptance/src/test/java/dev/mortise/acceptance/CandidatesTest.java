@@ -5,14 +5,14 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Election;
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import java.util.Map;
 import java.util.Set;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The replacement for Curator's {@code LeaderLatch} in {@code docs/other-libraries.md}. */
-@RealTime
+@Thorough
 class CandidatesTest {
     @ParameterizedTest
     @ValueSource(strings = {"zookeeper", "redis"})

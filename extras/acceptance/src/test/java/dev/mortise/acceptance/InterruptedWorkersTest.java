@@ -6,7 +6,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.QuietLog;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -19,7 +19,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** An application interrupts its workers, as {@code shutdownNow} does, and then closes their client. */
-@RealTime
+@Thorough
 @ExtendWith(QuietLog.class)
 class InterruptedWorkersTest {
     private static final int WORKERS = 24;

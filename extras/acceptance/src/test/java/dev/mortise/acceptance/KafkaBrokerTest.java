@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.Ports;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -13,7 +14,6 @@ import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -21,7 +21,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Listeners with Spring's default error handling read four records each from a real broker. The third is refused. */
-@Tag("thorough")
+@Thorough
 class KafkaBrokerTest {
     private static final String LISTENERS =
             "correct,plain,event,executor,onceFor,batch,secondAttempt,equalKeys,blocksOnMono,returnsMono";

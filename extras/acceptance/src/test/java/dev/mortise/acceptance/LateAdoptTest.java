@@ -3,7 +3,7 @@ package dev.mortise.acceptance;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.Holds;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.jdbc.PostgresServer;
 import dev.mortise.lock.mongodb.MongoServer;
 import dev.mortise.lock.redis.RedisServer;
@@ -24,7 +24,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * An adopt whose response outlasts the heir's lease returns the expired grant. The kit also accepts an empty result
  * there. etcd needs several requests, so its module has its own test.
  */
-@RealTime
+@Thorough
 class LateAdoptTest {
     private static final Duration LEASE = Duration.ofMillis(200);
     private static final Duration DELAY = LEASE.multipliedBy(3);

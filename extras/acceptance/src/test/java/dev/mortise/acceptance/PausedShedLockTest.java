@@ -5,7 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.shedlock.MortiseLockProvider;
 import java.time.Duration;
 import java.time.Instant;
@@ -19,7 +19,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The instance that runs a ShedLock task is paused, on the stores whose lease is shorter than {@code lockAtMostFor}. */
-@RealTime
+@Thorough
 class PausedShedLockTest {
     private static final Map<String, String> SHORT_LEASE = Map.of("lease", "4s");
     private static final Duration AT_MOST = Duration.ofSeconds(16);

@@ -3,6 +3,7 @@ package dev.mortise.acceptance;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.DynamicTest.dynamicTest;
 
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.jdbc.PostgresServer;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -16,7 +17,6 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.MethodOrderer;
 import org.junit.jupiter.api.Order;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestFactory;
 import org.junit.jupiter.api.TestMethodOrder;
@@ -34,7 +34,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * A WebFlux application in Java and Kotlin, with R2DBC on PostgreSQL. It runs on the latest release of Boot, there also
  * as an AOT build, and on the first release of Boot 4. Its sources, with most cases, are in {@code resources/reactive}.
  */
-@Tag("thorough")
+@Thorough
 @ParameterizedClass(name = "{0}")
 @FieldSource("LINES")
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)

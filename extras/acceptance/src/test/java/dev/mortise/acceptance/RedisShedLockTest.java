@@ -1,9 +1,9 @@
 package dev.mortise.acceptance;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import org.junit.jupiter.api.BeforeAll;
 
-@RealTime
+@Thorough
 class RedisShedLockTest extends ShedLockSuite {
     @BeforeAll
     static void startBackend() {

@@ -1,9 +1,9 @@
 package dev.mortise.acceptance;
 
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import org.junit.jupiter.api.BeforeAll;
 
-@Slow("runs the same suite as on Redis")
+@Thorough("runs the same suite as on Redis")
 class ZooKeeperShedLockTest extends ShedLockSuite {
     @BeforeAll
     static void startBackend() {

@@ -6,7 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.TcpProxy;
@@ -33,7 +33,7 @@ import org.junit.jupiter.api.function.Executable;
 /**
  * The application's jetcd client keeps its namespace, calls, watches and leases, and the backend leaves no watch on it.
  */
-@RealTime
+@Thorough
 class BorrowedClientTest {
     private static final Duration LEASE = Duration.ofMinutes(10);
     private static final ByteSequence KEY = ByteSequence.from("own", StandardCharsets.UTF_8);

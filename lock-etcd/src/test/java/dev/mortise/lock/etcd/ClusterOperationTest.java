@@ -6,7 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.etcd.Clients.Via;
 import dev.mortise.lock.tck.TcpProxy;
 import java.time.Duration;
@@ -17,7 +17,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Tests a running cluster under load, with slow responses, a stopped member and a full database. */
-@Slow("rules 8.1 to 8.6; adds clients at a follower, late responses and a full database")
+@Thorough("rules 8.1 to 8.6; adds clients at a follower, late responses and a full database")
 class ClusterOperationTest {
     private static final String[] DEFAULTS = EtcdServer.DEFAULT_ELECTIONS.toArray(String[]::new);
 

@@ -6,7 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.etcd.internal.transport.Connections;
 import dev.mortise.lock.etcd.internal.transport.Transport.Result;
 import dev.mortise.lock.spi.Attempt;
@@ -39,7 +39,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Calls that share a request have the results that they would have alone. */
-@RealTime
+@Thorough
 class CombinedWritesTest extends InterceptedFixture {
     private static final Duration LONG = Duration.ofMinutes(2);
 

@@ -9,11 +9,10 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Load;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
-import dev.mortise.lock.Slow;
 import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.TestLevel;
 import dev.mortise.lock.TestSeed;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -53,7 +52,7 @@ import org.junit.jupiter.api.Test;
  * compacted history. The client {@code near} connects directly, and {@code far} through a proxy that injects the
  * faults.
  */
-@RealTime
+@Thorough
 class EtcdConnectionFaultTest {
     private static final Random RANDOM = new Random(TestSeed.get());
 
@@ -518,7 +517,7 @@ class EtcdConnectionFaultTest {
      * connections break or stall. The lock never has two holders, and every client is served.
      */
     @Test
-    @Slow("rules 6.2 and 6.4 under CONNECTIONS_BROKEN and REPLIES_LOST; adds a queue that outgrows one watch")
+    @Thorough("rules 6.2 and 6.4 under CONNECTIONS_BROKEN and REPLIES_LOST; adds a queue that outgrows one watch")
     void manyClientsShareOneLockWhileConnectionsBreak() throws Exception {
         Duration lease = Duration.ofSeconds(2);
         List<ClientProxies> all = new ArrayList<>();

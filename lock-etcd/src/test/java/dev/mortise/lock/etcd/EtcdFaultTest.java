@@ -8,10 +8,9 @@ import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.InCi;
 import dev.mortise.lock.Load;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
-import dev.mortise.lock.Slow;
 import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.TestLevel;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -33,7 +32,7 @@ import org.junit.jupiter.api.Test;
  * and in holding order, and calls end in time. Leases do not end early, except after a leader's pause. {@link #SERVICE}
  * bounds the time to recover.
  */
-@RealTime
+@Thorough
 class EtcdFaultTest {
     private static final Duration LEASE = Duration.ofSeconds(2);
 
@@ -291,7 +290,7 @@ class EtcdFaultTest {
 
     /** Without a majority, calls fail in time. A lock that was held before is still held afterwards. */
     @Test
-    @Slow("rules 6.2 and 6.4 under SERVER_KILLED; adds a member that survives without a majority")
+    @Thorough("rules 6.2 and 6.4 under SERVER_KILLED; adds a member that survives without a majority")
     void aMajorityIsGoneAndComesBack() throws Exception {
         LockBackend client = clients.get(0);
         Hold hold = holds.sure(client, "fault/majority", Duration.ofSeconds(30));

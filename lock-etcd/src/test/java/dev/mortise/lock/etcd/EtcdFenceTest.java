@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -224,7 +224,7 @@ class EtcdFenceTest {
     }
 
     @Test
-    @RealTime
+    @Thorough
     void closedJetcdClientIsReported() {
         Client closed =
                 Client.builder().endpoints("http://127.0.0.1:" + server.port()).build();

@@ -1,6 +1,6 @@
 package dev.mortise.lock.etcd;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Store;
@@ -10,7 +10,7 @@ import io.etcd.jetcd.Client;
 import java.util.function.Consumer;
 
 /** Runs the kit on {@link EtcdLocks#over}. */
-@RealTime
+@Thorough
 class EtcdOverJetcdTckTest extends StoreTck {
     @Override
     protected Store store() {

@@ -1,6 +1,6 @@
 package dev.mortise.lock.etcd;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.TlsSuite;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
@@ -8,7 +8,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 
-@RealTime
+@Thorough
 class EtcdTlsTest extends TlsSuite {
     @Override
     protected int startServer(String certificate, boolean requiresClientCertificate) {

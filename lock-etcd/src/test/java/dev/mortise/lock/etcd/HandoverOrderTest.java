@@ -6,8 +6,8 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.InCi;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
 import dev.mortise.lock.TestSeed;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.etcd.Clients.Via;
 import dev.mortise.lock.etcd.internal.transport.Connections;
 import dev.mortise.lock.spi.Attempt;
@@ -38,7 +38,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** No waiter becomes a second holder in a hand-over, because it sees its own key deleted before the held one. */
-@RealTime
+@Thorough
 class HandoverOrderTest {
     private static final Random RANDOM = new Random(TestSeed.get());
 

@@ -7,7 +7,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.etcd.Clients.Via;
 import dev.mortise.lock.etcd.internal.transport.Connections;
 import dev.mortise.lock.etcd.internal.transport.Ops;
@@ -57,7 +57,7 @@ class HandoverTest extends InterceptedFixture {
 
     @ParameterizedTest
     @EnumSource
-    @RealTime
+    @Thorough
     void anAbandonedTicketEndsWithoutAQuarantineWhileItsClientRenewsOthers(Via via) throws Exception {
         LockBackend holder = clients.backend(via, server.port());
         Grant other = tryAcquire(holder, "b", SHORT).orElseThrow();
@@ -76,7 +76,7 @@ class HandoverTest extends InterceptedFixture {
 
     @ParameterizedTest
     @EnumSource
-    @RealTime
+    @Thorough
     void aTicketAndAMarkSurviveTheirClientAndARestart(Via via) throws Exception {
         LockBackend holder = clients.backend(via, server.port());
         Grant ticket = tryAcquire(holder, "a", LONG).orElseThrow();
@@ -401,7 +401,7 @@ class HandoverTest extends InterceptedFixture {
 
     /** The holder renews after the heir's lease has started, so it relies on the lock for longer than that lease. */
     @Test
-    @RealTime
+    @Thorough
     void aBreakWhoseResponseOutlastsTheLeaseAdmitsNobodyBeforeTheHoldersDeadline() throws Exception {
         LockBackend holder = clients.backend(Via.URI, server.port());
         LockBackend rival = clients.backend(Via.URI, server.port());
@@ -462,7 +462,7 @@ class HandoverTest extends InterceptedFixture {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    @RealTime
+    @Thorough
     void aBrokenLockStaysClosedUntilItsHoldersDeadline(boolean breakerCloses) throws Exception {
         LockBackend holder = clients.backend(Via.URI, server.port());
         LockBackend breaker = clients.backend(Via.JETCD, server.port());

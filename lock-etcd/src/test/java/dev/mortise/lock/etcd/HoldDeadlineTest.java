@@ -9,8 +9,8 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.Leases;
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Reservation;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.etcd.Clients.Via;
 import dev.mortise.lock.tck.TcpProxy;
 import java.io.IOException;
@@ -26,7 +26,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Holds end at their deadlines, and the locks of a dead client are free together. */
-@RealTime
+@Thorough
 class HoldDeadlineTest {
     private static final Duration PATIENCE = Duration.ofSeconds(30);
 

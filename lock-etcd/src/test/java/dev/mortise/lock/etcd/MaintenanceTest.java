@@ -6,7 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.etcd.Clients.Via;
 import dev.mortise.lock.etcd.internal.transport.Connections;
 import dev.mortise.lock.spi.BackendContext;
@@ -41,7 +41,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Wiping, replacing and restoring members gives no second holder, costs no lease and leaves no lock blocked. */
-@RealTime
+@Thorough
 class MaintenanceTest {
     private static final Duration LEASE = Duration.ofMinutes(10);
 

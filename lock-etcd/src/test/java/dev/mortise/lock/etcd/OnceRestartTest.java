@@ -6,12 +6,12 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.Once;
 import dev.mortise.lock.Outcome;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import java.time.Duration;
 import java.time.Instant;
 import org.junit.jupiter.api.Test;
 
-@RealTime
+@Thorough
 class OnceRestartTest {
     @Test
     void aRestartDoesNotStartTheMemoryAgain() throws Exception {

@@ -4,12 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.Burst;
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
 /** One pause of a healthy server is no overload. */
-@RealTime
+@Thorough
 class PauseTest {
     @Test
     void aPauseOfUnderHalfTheCallTimeoutFailsNoCall() throws Exception {

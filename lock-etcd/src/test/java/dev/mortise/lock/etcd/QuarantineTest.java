@@ -8,7 +8,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.InCi;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.etcd.internal.transport.Failures;
 import dev.mortise.lock.etcd.internal.transport.Transport;
 import dev.mortise.lock.internal.Owners;
@@ -29,7 +29,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** A revoked holder's marker lasts until its deadline, and then ends, whatever happens to the requests. */
-@RealTime
+@Thorough
 class QuarantineTest extends InterceptedFixture {
     private static final Duration LEASE = Duration.ofSeconds(20);
 

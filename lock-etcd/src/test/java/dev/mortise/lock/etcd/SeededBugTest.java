@@ -1,7 +1,7 @@
 package dev.mortise.lock.etcd;
 
 import dev.mortise.lock.Seeds;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.LockTck;
@@ -10,7 +10,7 @@ import java.time.Duration;
 import org.junit.jupiter.api.Test;
 
 /** Checks that the kit finds a deliberate bug in the protocol; see {@link Seeds}. */
-@Slow("tests the kit, not the store")
+@Thorough("tests the kit, not the store")
 class SeededBugTest {
 
     /** The quarantine that follows must not be excused as that of a crashed holder. */

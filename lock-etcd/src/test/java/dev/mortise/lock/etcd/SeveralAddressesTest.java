@@ -9,7 +9,7 @@ import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.tck.TcpProxy;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -18,7 +18,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** One name has an address for each member, as a headless Kubernetes Service has. */
-@RealTime
+@Thorough
 class SeveralAddressesTest {
     @Test
     void aClientLeavesTheFirstAddressAfterAnErrorButNotAfterAPause(@TempDir Path folder) throws Exception {

@@ -10,7 +10,7 @@ import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import java.io.File;
 import java.net.InetAddress;
 import java.net.ServerSocket;
@@ -22,7 +22,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** After an outage, the first address of a name accepts connections but stays silent, as that of a frozen member does. */
-@RealTime
+@Thorough
 class SilentAddressTest {
     /** Our dependency management does not reach users, who get jetcd's version of gRPC. */
     @ParameterizedTest

@@ -5,7 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.ClockShim;
 import dev.mortise.lock.Holds.Hold;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.TcpProxy;
 import java.time.Duration;
@@ -20,7 +20,7 @@ import org.junit.jupiter.api.Test;
 /**
  * Steps the server's wall clock under strategy {@code advisory}. Tokens survive that, but exclusion is not guaranteed.
  */
-@RealTime
+@Thorough
 class AdvisoryClockFaultTest {
     private static final Duration LEASE = Duration.ofMillis(1500);
     private static final Duration DAY = Duration.ofDays(1);

@@ -7,7 +7,7 @@ import dev.mortise.lock.ClockShim;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -22,7 +22,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
 
 /** Repeatedly kills the server right after a grant. No token repeats or decreases. */
-@RealTime
+@Thorough
 class AdvisoryCrashTest {
     private static final int CRASHES = TestStore.times(25, 100);
     private static final Duration LEASE = Duration.ofSeconds(30);

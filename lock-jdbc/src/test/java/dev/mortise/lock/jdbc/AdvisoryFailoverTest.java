@@ -8,7 +8,7 @@ import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.InCi;
 import dev.mortise.lock.Load;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreEvent;
@@ -31,7 +31,7 @@ import org.junit.jupiter.api.Test;
  * A standby is promoted under load. With a synchronous standby nothing is lost, whether the old primary is dead or
  * still serves its clients. With an asynchronous one, a lock can have two holders.
  */
-@RealTime
+@Thorough
 class AdvisoryFailoverTest {
     private static final Duration LEASE = Duration.ofSeconds(2);
     private static final List<String> NAMES = List.of("a", "b", "c");

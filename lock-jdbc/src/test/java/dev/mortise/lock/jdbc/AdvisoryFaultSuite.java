@@ -7,8 +7,8 @@ import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.Slow;
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -231,7 +231,7 @@ abstract class AdvisoryFaultSuite {
      * clock. The next acquire then succeeds, whether or not any client polled before.
      */
     @Test
-    @Slow("rule 3.1 with client processes, and 6.4 under NETWORK_GONE; adds that the server ends the sessions")
+    @Thorough("rule 3.1 with client processes, and 6.4 under NETWORK_GONE; adds that the server ends the sessions")
     void theHolderIsGone() throws Exception {
         TcpProxy cutOff = fixture.proxy();
         Map<String, ChildJvm> children = new HashMap<>();
@@ -374,7 +374,7 @@ abstract class AdvisoryFaultSuite {
      * A waiter that is cut off in the server's queue receives the advisory lock. Another client still acquires in time.
      */
     @Test
-    @Slow("rule 6.4 under NETWORK_GONE; adds progress while a cut-off waiter has the key")
+    @Thorough("rule 6.4 under NETWORK_GONE; adds progress while a cut-off waiter has the key")
     void aWaiterIsCutOff() throws Exception {
         LockBackend holder = fixture.client("holder");
         TcpProxy proxy = fixture.proxy();

@@ -6,7 +6,7 @@ import static dev.mortise.lock.jdbc.TestStore.claim;
 import static dev.mortise.lock.jdbc.TestStore.granted;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import java.sql.SQLException;
@@ -23,7 +23,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 /** Strategy {@code advisory} with many locks, many waits, and clients of the other strategy. */
 @ParameterizedClass
 @MethodSource("kinds")
-@RealTime
+@Thorough
 class AdvisoryScaleTest extends EachKindSuite {
     static Stream<TestStore.Kind> kinds() {
         return TestStore.Kind.matching(".*ADVISORY");

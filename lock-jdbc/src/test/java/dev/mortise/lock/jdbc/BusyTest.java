@@ -8,8 +8,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -39,7 +39,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * Another connection keeps a write transaction open in the SQLite file. Every call ends in time and reports the right
  * outcome.
  */
-@RealTime
+@Thorough
 class BusyTest extends StoreSuite<SqliteStore> {
     private static final Duration SHORT = Duration.ofMillis(300);
     private static final Duration LONG = Duration.ofSeconds(20);

@@ -6,7 +6,7 @@ import static dev.mortise.lock.jdbc.TestStore.observed;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.internal.concurrent.Deadline;
 import dev.mortise.lock.jdbc.internal.sql.Dialect;
 import dev.mortise.lock.jdbc.internal.table.TableBackend;
@@ -23,7 +23,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** A thread that outlives a client keeps nothing of that client's pool. */
-@RealTime
+@Thorough
 class ClosedPoolTest {
     /** Longer than a connection's loan. */
     private static final Duration SLOW_STATEMENT = Duration.ofMillis(200);

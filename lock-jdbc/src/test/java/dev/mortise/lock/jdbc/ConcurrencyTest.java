@@ -4,8 +4,7 @@ import static dev.mortise.lock.jdbc.TestStore.acquire;
 import static dev.mortise.lock.jdbc.TestStore.claim;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.RealTime;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -33,7 +32,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 /** Tests many concurrent clients on every database. */
 @ParameterizedClass
 @MethodSource("kinds")
-@RealTime
+@Thorough
 class ConcurrencyTest {
     static Stream<TestStore.Kind> kinds() {
         return TestStore.Kind.matching(".*");
@@ -116,7 +115,7 @@ class ConcurrencyTest {
      * two leases overlap, and tokens grow in the order of holding.
      */
     @Test
-    @Slow("rules 1.1 and 5.3; adds hand-overs and releases by other clients that race with expiry")
+    @Thorough("rules 1.1 and 5.3; adds hand-overs and releases by other clients that race with expiry")
     void historiesHaveNoOverlap() throws Exception {
         History history = new History();
         int least = TestStore.times(30, 100);

@@ -7,7 +7,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.internal.concurrent.Threads;
 import dev.mortise.lock.jdbc.TestStore.Kind;
 import java.nio.file.Path;
@@ -27,7 +27,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** A user's connection limit is an outage like any other. */
-@RealTime
+@Thorough
 @ExtendWith(QuietLog.class)
 class ConnectionLimitTest {
     private static final int CALLERS = 20;

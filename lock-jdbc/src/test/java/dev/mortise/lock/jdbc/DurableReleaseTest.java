@@ -5,8 +5,8 @@ import static dev.mortise.lock.jdbc.TestStore.granted;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Reservation;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
@@ -22,7 +22,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** A release that is the user's result survives a crash of PostgreSQL. */
-@RealTime
+@Thorough
 class DurableReleaseTest {
     private static final Duration LONG = Duration.ofMinutes(10);
 

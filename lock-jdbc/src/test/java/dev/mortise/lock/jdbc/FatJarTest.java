@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import java.nio.file.FileSystem;
 import java.nio.file.FileSystems;
 import java.nio.file.Files;
@@ -15,7 +15,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A fat jar whose service files were not merged has a driver's classes, but does not declare the driver. */
-@RealTime
+@Thorough
 class FatJarTest {
     @Test
     void theErrorForALostServiceFileNamesTheServiceFiles(@TempDir Path folder) throws Exception {

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.ChildJvm;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.ResultSet;
@@ -184,7 +184,7 @@ class JdbcTransactionLockTest {
 
     /** A lost session loses its writes together with the lock, so the next holder sees none of them. */
     @Test
-    @RealTime
+    @Thorough
     void aLostSessionLosesItsWrites() throws Exception {
         database.execute("CREATE TABLE counter (n INT)", "INSERT INTO counter VALUES (0)");
         // Closed after the test, because a driver may fail to close a killed connection.
@@ -271,7 +271,7 @@ class JdbcTransactionLockTest {
      * becomes free.
      */
     @Test
-    @RealTime
+    @Thorough
     void patience() throws Exception {
         for (boolean known : new boolean[] {false, true}) {
             String name = "known " + known;
@@ -305,7 +305,7 @@ class JdbcTransactionLockTest {
 
     /** A wait continues beyond its first slice of two seconds. */
     @Test
-    @RealTime
+    @Thorough
     void longWait() throws Exception {
         try (Connection holder = begin();
                 Connection c = begin()) {
@@ -325,7 +325,7 @@ class JdbcTransactionLockTest {
 
     /** The caller's timeouts do not end the wait, and are restored whether or not the lock is acquired. */
     @Test
-    @RealTime
+    @Thorough
     void settingsAreGivenBack() throws Exception {
         try (Connection holder = begin();
                 Connection c = begin()) {
@@ -374,7 +374,7 @@ class JdbcTransactionLockTest {
      * Different names never block each other, even if they differ only in case, or a new row falls between locked ones.
      */
     @Test
-    @RealTime
+    @Thorough
     void namesAreIndependent() throws Exception {
         List<String> names = List.of(
                 "m",
@@ -460,7 +460,7 @@ class JdbcTransactionLockTest {
 
     /** An interrupt ends the wait, leaves the transaction usable, and leaves no waiter in the queue. */
     @Test
-    @RealTime
+    @Thorough
     void interrupt() throws Exception {
         try (Connection holder = begin();
                 Connection c = begin()) {
@@ -610,7 +610,7 @@ class JdbcTransactionLockTest {
      * Runs the manual's example: several processes start at once and migrate the schema. Each step runs exactly once.
      */
     @Test
-    @RealTime
+    @Thorough
     void schemaMigration() throws Exception {
         database.execute(
                 "CREATE TABLE schema_version (version INT)",

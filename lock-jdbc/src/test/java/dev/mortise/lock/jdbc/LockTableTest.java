@@ -8,7 +8,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import java.sql.SQLException;
@@ -91,7 +91,7 @@ class LockTableTest extends EachKindSuite {
     }
 
     @Test
-    @RealTime
+    @Thorough
     void tokensGrowAcrossPruning() {
         LockBackend client = store.client();
         Grant before = granted(client, claim("a"));

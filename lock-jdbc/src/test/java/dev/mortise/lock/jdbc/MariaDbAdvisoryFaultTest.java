@@ -8,8 +8,8 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Load;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
 import java.sql.Connection;
@@ -30,7 +30,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
 /** Runs the advisory fault tests on MariaDB, and tests calls that fail after they have had an effect in the server. */
-@RealTime
+@Thorough
 class MariaDbAdvisoryFaultTest extends AdvisoryFaultSuite {
     private static final List<String> CLIENTS = List.of("one", "two", "three");
 

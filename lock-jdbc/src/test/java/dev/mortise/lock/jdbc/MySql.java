@@ -16,9 +16,9 @@ final class MySql {
 
     private MySql() {}
 
-    /** Drops the MySQL kinds below the module level. {@code --faults lock-jdbc} runs only the kit on MySQL. */
+    /** Drops the MySQL kinds below the thorough level. */
     static <E extends Enum<E>> Stream<E> ifAtLevel(Stream<E> kinds) {
-        return kinds.filter(kind -> !kind.name().startsWith("MYSQL") || TestLevel.MODULE.isIncluded());
+        return kinds.filter(kind -> !kind.name().startsWith("MYSQL") || TestLevel.THOROUGH.isIncluded());
     }
 
     static String program() {

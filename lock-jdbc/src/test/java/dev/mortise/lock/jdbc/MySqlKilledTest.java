@@ -1,11 +1,11 @@
 package dev.mortise.lock.jdbc;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.tck.Fault;
 import dev.mortise.lock.tck.testing.OneFault;
 import org.junit.jupiter.api.Test;
 
-@RealTime
+@Thorough
 class MySqlKilledTest {
     @Test
     void rowsSurviveAKilledServer() throws Exception {

@@ -1,12 +1,12 @@
 package dev.mortise.lock.jdbc;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 import java.sql.SQLException;
 
 /** Runs the kit on MySQL with strategy {@code table}. */
-@RealTime
+@Thorough
 class MySqlTckTest extends StoreTck {
     @Override
     protected TableStore store() throws IOException, SQLException {

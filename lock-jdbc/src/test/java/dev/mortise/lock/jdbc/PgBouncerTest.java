@@ -8,8 +8,8 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Load;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -30,7 +30,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests strategy {@code advisory} behind PgBouncer. It is refused unless each connection keeps its server session. */
-@RealTime
+@Thorough
 class PgBouncerTest {
     private static final Duration LEASE = Duration.ofMillis(1500);
 

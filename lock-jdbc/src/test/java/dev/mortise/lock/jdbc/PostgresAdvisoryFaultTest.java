@@ -1,11 +1,11 @@
 package dev.mortise.lock.jdbc;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 
 /** Runs the advisory fault tests on PostgreSQL. The WAL writer is delayed, so a crash loses asynchronous commits. */
-@RealTime
+@Thorough
 class PostgresAdvisoryFaultTest extends AdvisoryFaultSuite {
     @AutoClose
     private static PostgresServer server;

@@ -8,7 +8,7 @@ import static dev.mortise.lock.jdbc.TestStore.granted;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.jdbc.internal.advisory.AdvisoryBackend;
 import dev.mortise.lock.jdbc.internal.connection.ConnectionSource;
 import dev.mortise.lock.jdbc.internal.postgres.PostgresAdvisoryDialect;
@@ -174,7 +174,7 @@ class PostgresAdvisoryStatementsTest {
 
     /** Sessions are reused: a hundred successive locks need one, and concurrent claims need one each. */
     @Test
-    @RealTime
+    @Thorough
     void sessions() throws Exception {
         for (int i = 0; i < 100; i++) {
             Claim claim = claim("n" + i, Duration.ofSeconds(i % 2 == 0 ? 30 : 60));

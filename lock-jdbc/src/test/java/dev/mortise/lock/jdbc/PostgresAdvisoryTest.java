@@ -11,9 +11,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
-import dev.mortise.lock.Slow;
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.jdbc.internal.advisory.Claims;
 import dev.mortise.lock.jdbc.internal.sql.AdvisoryDialect;
 import dev.mortise.lock.jdbc.internal.sql.LockTable;
@@ -157,7 +156,7 @@ class PostgresAdvisoryTest extends StoreSuite<PostgresStore> {
      * key.
      */
     @Test
-    @RealTime
+    @Thorough
     void holderOutlivesItsSession() {
         Claim claim = claim("n");
         Stopwatch watch = Stopwatch.start();
@@ -185,7 +184,7 @@ class PostgresAdvisoryTest extends StoreSuite<PostgresStore> {
      * the key, and its polling keeps its own session alive.
      */
     @Test
-    @RealTime
+    @Thorough
     void waiterWithTheKeyWaitsForTheRow() throws Exception {
         Duration lease = Duration.ofSeconds(4);
         Claim held = claim("n", lease);
@@ -216,7 +215,7 @@ class PostgresAdvisoryTest extends StoreSuite<PostgresStore> {
      * end.
      */
     @Test
-    @RealTime
+    @Thorough
     void successiveOrphanedLeasesExpire() throws Exception {
         long token = 0;
         for (Duration lease : List.of(Duration.ofMillis(1200), Duration.ofMillis(600), Duration.ofMillis(900))) {
@@ -382,7 +381,7 @@ class PostgresAdvisoryTest extends StoreSuite<PostgresStore> {
 
     /** A wait lasts for the patience on one session, regardless of the call timeout and the role's timeouts. */
     @Test
-    @RealTime
+    @Thorough
     void waitIsNotCutShort() throws Exception {
         String role = store.role(true, "statement_timeout = '300ms'", "lock_timeout = '200ms'");
         store.server.sql("GRANT SELECT, INSERT, UPDATE ON " + store.schema + ".mortise_lock TO " + role);
@@ -404,7 +403,7 @@ class PostgresAdvisoryTest extends StoreSuite<PostgresStore> {
 
     /** When the patience ends, the acquire is refused and leaves the queue. */
     @Test
-    @RealTime
+    @Thorough
     void patienceEnds() throws Exception {
         List<String> waits = new CopyOnWriteArrayList<>();
         LockBackend waiter = store.client(
@@ -443,7 +442,7 @@ class PostgresAdvisoryTest extends StoreSuite<PostgresStore> {
 
     /** An interrupt ends a wait and removes it from the server's queue. The next waiter gets the lock. */
     @Test
-    @RealTime
+    @Thorough
     void interrupt() throws Exception {
         Claim held = claim("n");
         granted(client, held);
@@ -519,7 +518,7 @@ class PostgresAdvisoryTest extends StoreSuite<PostgresStore> {
 
     /** At the role's connection limit, an acquire fails with advice, and held locks still renew. */
     @Test
-    @RealTime
+    @Thorough
     void serverIsFull() throws Exception {
         String role = store.role(true);
         store.server.sql("GRANT SELECT, INSERT, UPDATE ON " + store.schema + ".mortise_lock TO " + role);
@@ -540,7 +539,7 @@ class PostgresAdvisoryTest extends StoreSuite<PostgresStore> {
 
     /** The client closes idle sessions after half a lease, before the server would end them. */
     @Test
-    @Slow("connection housekeeping")
+    @Thorough("connection housekeeping")
     void idleSessionsAreClosed() {
         String role = store.role(true);
         store.server.sql("GRANT SELECT, INSERT, UPDATE ON " + store.schema + ".mortise_lock TO " + role);
@@ -580,7 +579,7 @@ class PostgresAdvisoryTest extends StoreSuite<PostgresStore> {
      * afterwards.
      */
     @Test
-    @RealTime
+    @Thorough
     void rowLockedFromOutside() throws Exception {
         Claim before = claim("n");
         granted(client, before);
@@ -630,7 +629,7 @@ class PostgresAdvisoryTest extends StoreSuite<PostgresStore> {
      * hold, and afterwards every name and key is free.
      */
     @Test
-    @RealTime
+    @Thorough
     void cancelsAtRandomInstants() throws Exception {
         String role = store.role(true, "default_transaction_isolation = 'serializable'");
         store.server.sql("GRANT SELECT, INSERT, UPDATE ON " + store.schema + ".mortise_lock TO " + role);

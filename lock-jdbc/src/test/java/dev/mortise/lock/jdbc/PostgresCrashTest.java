@@ -8,9 +8,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
-import dev.mortise.lock.Slow;
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -32,7 +31,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
 /** The server is killed or stopped. */
-@RealTime
+@Thorough
 class PostgresCrashTest {
     @AutoClose
     private static PostgresServer server;
@@ -114,7 +113,7 @@ class PostgresCrashTest {
      * server executes late.
      */
     @Test
-    @Slow("rule 6.5 under SERVER_STOPPED; adds holder(), and a renewal large enough to risk a blocked write")
+    @Thorough("rule 6.5 under SERVER_STOPPED; adds holder(), and a renewal large enough to risk a blocked write")
     void stoppedServer() throws Exception {
         Duration limit = Duration.ofSeconds(2);
         try (PostgresStore store = new PostgresStore(server)) {

@@ -9,7 +9,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.jdbc.internal.postgres.PostgresUrl;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Grant;
@@ -29,7 +29,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests PostgreSQL with migrations, broken networks, several hosts and PgBouncer. */
-@RealTime
+@Thorough
 class PostgresDeploymentTest {
     private static final Duration HOUR = Duration.ofHours(1);
 

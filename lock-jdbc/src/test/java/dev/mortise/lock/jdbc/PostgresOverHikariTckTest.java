@@ -1,13 +1,13 @@
 package dev.mortise.lock.jdbc;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 import java.sql.SQLException;
 
 /** Runs the kit on {@link JdbcLocks#table} with PostgreSQL. */
-@RealTime
+@Thorough
 class PostgresOverHikariTckTest extends StoreTck {
     @Override
     protected Store store() throws IOException, SQLException {

@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.ChildJvm;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -33,7 +33,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 @EnumSource(
         value = TestStore.Kind.class,
         names = {"SQLITE", "POSTGRESQL", "POSTGRESQL_ADVISORY", "MARIADB_ADVISORY"})
-@RealTime
+@Thorough
 class ProcessTest {
     @Parameter
     TestStore.Kind kind;

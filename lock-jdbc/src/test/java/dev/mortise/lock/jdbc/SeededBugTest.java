@@ -3,12 +3,12 @@ package dev.mortise.lock.jdbc;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.Seeds;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.tck.LockTck;
 import org.junit.jupiter.api.Test;
 
 /** Checks that the kit finds a bug that is seeded into the protocol; see {@link Seeds}. */
-@Slow("tests the kit, not the store")
+@Thorough("tests the kit, not the store")
 class SeededBugTest {
     private static final String OWNER = "l.owner = q.owner AND";
 

@@ -9,8 +9,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreUri;
 import java.io.IOException;
@@ -69,7 +69,7 @@ abstract class ServerProviderSuite<S extends ServerStore> extends StoreSuite<S> 
 
     /** A refused login gives one message, and neither it nor its causes reveal the user or the password. */
     @Test
-    @RealTime
+    @Thorough
     void wrongPassword() {
         String user = createUser();
         for (Map<String, String> options : List.of(
@@ -90,7 +90,7 @@ abstract class ServerProviderSuite<S extends ServerStore> extends StoreSuite<S> 
 
     /** Connecting to a server that never responds fails after the call timeout. */
     @Test
-    @RealTime
+    @Thorough
     void silentServer() throws IOException {
         Duration callTimeout = Duration.ofMillis(400);
         try (ServerSocket silent = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {

@@ -7,8 +7,8 @@ import static dev.mortise.lock.jdbc.TestStore.granted;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import dev.mortise.lock.RealTime;
 import dev.mortise.lock.TestAccess;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.jdbc.internal.sqlite.SqliteDialect;
 import dev.mortise.lock.jdbc.internal.sqlite.SqliteStatements;
 import dev.mortise.lock.spi.Claim;
@@ -71,7 +71,7 @@ class StatementsTest extends StoreSuite<SqliteStore> {
 
     /** A thousand renewals cost one statement. All batch sizes share a few prepared statements. */
     @Test
-    @RealTime
+    @Thorough
     void renewals() {
         List<Grant> grants = new ArrayList<>();
         for (int i = 0; i < 1000; i++) {
@@ -138,7 +138,7 @@ class StatementsTest extends StoreSuite<SqliteStore> {
 
     /** The client remembers only a bounded number of names. */
     @Test
-    @RealTime
+    @Thorough
     void nothingGrowsPerName() throws Exception {
         LockBackend holder = store.client();
         for (int i = 0; i < 1200; i++) {

@@ -11,8 +11,8 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.InCi;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.jdbc.internal.sql.StoredLayout;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.BackendContext;
@@ -111,7 +111,7 @@ class TableBackendTest extends EachKindSuite {
     /** A claim lasts for its whole lease, counted from since, and then expires. Rule 3.1 sets the upper bound. */
     @ParameterizedTest
     @ValueSource(longs = {100, 101, 250, 999})
-    @RealTime
+    @Thorough
     @InCi("leases that end only milliseconds early, as after rounding")
     void endsByItselfAndNotBefore(long millis) {
         Duration lease = Duration.ofMillis(millis);

@@ -5,8 +5,8 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
-import dev.mortise.lock.RealTime;
 import dev.mortise.lock.TestSeed;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.Renewal;
@@ -29,7 +29,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
  * clock.
  */
 @ExtendWith(QuietLog.class)
-@RealTime
+@Thorough
 class AttackTest {
     private static final Duration LEASE = Duration.ofMillis(400);
     private static final Duration CALL_TIMEOUT = Duration.ofMillis(300);

@@ -7,7 +7,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -35,7 +35,7 @@ import redis.clients.jedis.util.Pool;
 
 /** After every operation, each connection in the application's pools is as the application configured it. */
 @ExtendWith(QuietLog.class)
-@RealTime
+@Thorough
 class BorrowedStateTest {
     private static final Duration SOON = Duration.ofSeconds(30);
     private static final BackendContext CONTEXT = BackendContext.of(System::nanoTime, Duration.ofSeconds(2));

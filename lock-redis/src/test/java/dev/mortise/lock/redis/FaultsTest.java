@@ -7,8 +7,8 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
-import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -38,7 +38,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 
 /** When the network, the server or the caller fails, every call ends in time and no claim is forgotten. */
 @ExtendWith(QuietLog.class)
-@RealTime
+@Thorough
 class FaultsTest {
     private static final Duration SHORT_TIMEOUT = Duration.ofSeconds(1);
 

@@ -1,15 +1,15 @@
 package dev.mortise.lock.redis;
 
 import dev.mortise.lock.QuietLog;
-import dev.mortise.lock.RealTime;
 import dev.mortise.lock.RecipeCall;
+import dev.mortise.lock.Thorough;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** An interrupt closes the socket from which a virtual thread reads. */
-@RealTime
+@Thorough
 @ExtendWith(QuietLog.class)
 class InterruptedRecipesTest {
     @AutoClose

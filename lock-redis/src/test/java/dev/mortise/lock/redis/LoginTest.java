@@ -6,7 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.internal.config.StoreAddress;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Grant;
@@ -28,7 +28,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests a user with exactly the permissions that {@code docs/stores/redis.md} lists, and passwords in files. */
 @ExtendWith(QuietLog.class)
-@RealTime
+@Thorough
 class LoginTest {
     private static final Duration SOON = Duration.ofSeconds(30);
 

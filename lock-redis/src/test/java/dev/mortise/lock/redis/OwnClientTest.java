@@ -7,7 +7,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -85,7 +85,7 @@ class OwnClientTest {
      * application.
      */
     @Test
-    @RealTime
+    @Thorough
     void anExhaustedPoolIsNotDrained() throws Exception {
         try (RedisClient client = client(1, Duration.ofSeconds(-1));
                 LockBackend backend = over(client, SHORT_TIMEOUT)) {
@@ -115,7 +115,7 @@ class OwnClientTest {
 
     /** A connection that arrives after its call has timed out goes back to the pool. */
     @Test
-    @RealTime
+    @Thorough
     void aConnectionThatComesTooLateIsGivenBack() throws Exception {
         try (RedisClient client = client(8, Duration.ofSeconds(10))) {
             Semaphore slow = new Semaphore(1_000);

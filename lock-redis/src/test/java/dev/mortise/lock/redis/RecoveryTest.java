@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.mortise.lock.Burst;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.QuietLog;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.tck.TcpProxy;
 import java.util.ArrayList;
 import java.util.List;
@@ -15,7 +15,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
 /** What adapts to an outage does not outlast it. */
-@RealTime
+@Thorough
 @ExtendWith(QuietLog.class)
 class RecoveryTest {
     @Test

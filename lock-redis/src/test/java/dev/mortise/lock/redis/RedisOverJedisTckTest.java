@@ -1,6 +1,6 @@
 package dev.mortise.lock.redis;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Store;
@@ -10,7 +10,7 @@ import java.util.function.Consumer;
 import redis.clients.jedis.RedisClient;
 
 /** Runs the kit against {@link RedisLocks#over}. */
-@RealTime
+@Thorough
 class RedisOverJedisTckTest extends StoreTck {
     @Override
     protected Store store() {

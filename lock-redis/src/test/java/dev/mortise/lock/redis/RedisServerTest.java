@@ -3,14 +3,14 @@ package dev.mortise.lock.redis;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
 /** Tests the {@link RedisServer} fixture itself. */
-@RealTime
+@Thorough
 class RedisServerTest {
     @Test
     void restartsWithItsRemainingData() {

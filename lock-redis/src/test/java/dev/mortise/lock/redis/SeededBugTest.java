@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.QuietLog;
 import dev.mortise.lock.Seeds;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.redis.internal.connection.Script;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
@@ -20,7 +20,7 @@ import redis.clients.jedis.args.Rawable;
 import redis.clients.jedis.providers.ConnectionProvider;
 
 /** Checks that the kit finds a deliberate bug in the protocol; see {@link Seeds}. */
-@Slow("tests the kit, not the store")
+@Thorough("tests the kit, not the store")
 @ExtendWith(QuietLog.class)
 class SeededBugTest {
     private static final String OWNER = "holder == owner";

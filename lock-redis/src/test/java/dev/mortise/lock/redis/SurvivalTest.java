@@ -7,7 +7,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.tck.TcpProxy;
@@ -19,7 +19,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Tokens keep growing through restarts and failovers. The tests also show the cases in which exclusion is lost. */
 @ExtendWith(QuietLog.class)
-@RealTime
+@Thorough
 class SurvivalTest {
     private static Grant acquire(RedisBackend backend) throws InterruptedException {
         return backend.acquire(ScriptsTest.claim("a"), Duration.ZERO).grant().orElseThrow();

@@ -5,7 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.QuietLog;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.TlsSuite;
 import dev.mortise.lock.redis.internal.connection.SlotMap;
 import dev.mortise.lock.spi.BackendContext;
@@ -22,7 +22,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-@RealTime
+@Thorough
 @ExtendWith(QuietLog.class)
 class TlsTest extends TlsSuite {
     @Override

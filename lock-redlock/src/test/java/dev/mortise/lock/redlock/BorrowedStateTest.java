@@ -7,7 +7,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
@@ -22,7 +22,7 @@ import org.redisson.api.RedissonClient;
 import org.redisson.config.Config;
 
 /** After every operation, the application's Redisson clients are as it configured them, and get their own responses. */
-@RealTime
+@Thorough
 class BorrowedStateTest {
     private static final Duration LEASE = Duration.ofSeconds(30);
     private static final int POOL = 2;

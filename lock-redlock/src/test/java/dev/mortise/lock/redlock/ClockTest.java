@@ -7,7 +7,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.ClockShim;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.internal.call.StoreFailure;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.redlock.internal.protocol.Node;
@@ -32,7 +32,7 @@ import java.util.function.LongSupplier;
 import org.junit.jupiter.api.Test;
 
 /** A step of a server's clock can cause two holders, which tokens make harmless. Wrong client clocks cause no harm. */
-@RealTime
+@Thorough
 class ClockTest {
     private static final Duration LEASE = Duration.ofSeconds(20);
     private final Holds holds = new Holds();

@@ -7,7 +7,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.internal.call.AcquireLimit;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.spi.Grant;
@@ -183,7 +183,7 @@ class CostTest {
     }
 
     @Test
-    @Slow("request counts under load")
+    @Thorough("request counts under load")
     void oneCallToRenewAThousand() throws InterruptedException {
         LockBackend a = five.client(PATIENT);
         List<Grant> grants = new ArrayList<>();
@@ -285,7 +285,7 @@ class CostTest {
      * rarer here.
      */
     @Test
-    @Slow("request counts over several leases")
+    @Thorough("request counts over several leases")
     void idleClientOnlyRenews() throws Exception {
         try (LockClient client = LockClient.connect(five.direct(), Map.of("lease", "9s"))) {
             Lease lease = client.lock("idle").acquire();

@@ -8,8 +8,8 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.TcpProxy;
@@ -26,7 +26,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** Injects each kind of fault into any two of five servers, and checks that the backend keeps its guarantees. */
-@RealTime
+@Thorough
 class FaultTest {
     private static final Duration LEASE = Duration.ofSeconds(20);
 

@@ -5,7 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.redis.PrintedRights;
 import dev.mortise.lock.redis.RedisServer;
 import java.io.IOException;
@@ -20,7 +20,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests a user with exactly the permissions that {@code docs/stores/redlock.md} lists, and a password in a file. */
-@RealTime
+@Thorough
 class LoginTest {
     private final Deployment deployment = Deployment.threeDurable();
 

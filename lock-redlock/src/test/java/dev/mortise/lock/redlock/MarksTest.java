@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
@@ -16,7 +16,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** Tests marks on servers that disagree. The kit covers servers that keep their data. */
-@RealTime
+@Thorough
 class MarksTest {
     private static final String KEY = StoredLayout.mark("job");
 

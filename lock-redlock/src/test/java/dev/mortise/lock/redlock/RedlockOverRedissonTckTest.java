@@ -1,6 +1,6 @@
 package dev.mortise.lock.redlock;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Store;
@@ -14,7 +14,7 @@ import org.redisson.api.RedissonClient;
 import org.redisson.config.Config;
 
 /** Runs the kit against {@link RedlockLocks#over}. */
-@RealTime
+@Thorough
 class RedlockOverRedissonTckTest extends StoreTck {
     @Override
     protected Store store() {

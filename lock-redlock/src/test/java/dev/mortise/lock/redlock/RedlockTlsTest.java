@@ -7,7 +7,7 @@ import dev.mortise.lock.Certificates;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.redis.RedisServer;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -24,7 +24,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests the options {@code trust} and {@code identity} against servers that require a client certificate. */
-@RealTime
+@Thorough
 class RedlockTlsTest {
     private static final String PASSWORD = "s3cret";
 

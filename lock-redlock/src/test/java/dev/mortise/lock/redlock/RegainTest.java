@@ -5,7 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.redlock.internal.protocol.Regain;
 import dev.mortise.lock.spi.LockBackend;
@@ -18,7 +18,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** A live lease regains the servers that lack its key, but an ended lease is not revived. */
-@RealTime
+@Thorough
 class RegainTest {
     private static final Duration LEASE = Duration.ofSeconds(30);
 

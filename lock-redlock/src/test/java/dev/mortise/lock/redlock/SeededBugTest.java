@@ -1,7 +1,7 @@
 package dev.mortise.lock.redlock;
 
 import dev.mortise.lock.Seeds;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.redlock.internal.protocol.Node;
 import dev.mortise.lock.redlock.internal.protocol.Node.Answer;
 import dev.mortise.lock.redlock.internal.protocol.Node.Proposal;
@@ -15,7 +15,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import org.junit.jupiter.api.Test;
 
 /** Checks that the kit finds a deliberate bug in the protocol; see {@link Seeds}. */
-@Slow("tests the kit, not the store")
+@Thorough("tests the kit, not the store")
 class SeededBugTest {
     /** The client counts a server's vote for an attempt's earlier token as a vote for the next token too. */
     @Test

@@ -2,7 +2,7 @@ package dev.mortise.lock.redlock;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.spi.StoreUri;
 import java.time.Duration;
@@ -10,7 +10,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** The operator's commands accept responses that are too late for an acquire. */
-@RealTime
+@Thorough
 class SlowAdministrationTest {
     private final Deployment three = new Deployment(3).option("attempt", "200ms");
 

@@ -10,7 +10,7 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.TcpProxy;
 import java.util.ArrayList;
@@ -25,7 +25,7 @@ import org.redisson.api.RedissonClient;
 import org.redisson.config.Config;
 
 /** Servers whose responses take longer than the node timeout of 500 ms are slow, not dead, over either transport. */
-@RealTime
+@Thorough
 @ExtendWith(QuietLog.class)
 class SlowServersTest {
     private final Deployment three = new Deployment(3);

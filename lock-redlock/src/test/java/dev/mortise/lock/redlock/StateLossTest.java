@@ -9,7 +9,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.InCi;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
@@ -21,7 +21,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** Tests servers that lose their state, or restart with old data, while locks are held. */
-@RealTime
+@Thorough
 class StateLossTest {
     private static final Duration LONGEST = Duration.ofSeconds(4);
     private static final Duration LEASE = Duration.ofSeconds(4);

@@ -10,7 +10,7 @@ import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.Renewal;
@@ -29,7 +29,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /**
  * An unusable minority gets no vote and blocks no client. An unusable majority causes an error that names the remedy.
  */
-@RealTime
+@Thorough
 class UnusableServerTest {
     private static final Duration LEASE = Duration.ofSeconds(20);
 

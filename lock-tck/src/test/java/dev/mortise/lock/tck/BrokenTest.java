@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Consistency;
 import dev.mortise.lock.spi.Guarantees;
@@ -55,7 +55,7 @@ class BrokenTest {
                 .contains("STORE_RESTART is declared", "FAILOVER is declared");
     }
 
-    @RealTime
+    @Thorough
     @ParameterizedTest
     @ValueSource(ints = {1, 5})
     void oneTimeoutOfAConnectDoesNotAbortTheRun(int failing) throws Exception {
@@ -70,7 +70,7 @@ class BrokenTest {
         assertThat(connects).hasValueGreaterThan(failing);
     }
 
-    @RealTime
+    @Thorough
     @Test
     void shortRunOmitsARuleUnlessItIsListed() throws Exception {
         UnaryOperator<LockBackend> swallowsInterrupts = backend -> new ForwardingBackend(backend) {

@@ -3,7 +3,7 @@ package dev.mortise.lock.tck;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -33,7 +33,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 /** What an author reads first: the progress, the first rule and its scenario. */
-@RealTime
+@Thorough
 class FirstFailureTest {
     private static final Delays DELAYS = new Delays(Duration.ofMillis(150), Duration.ofSeconds(1));
 

@@ -1,11 +1,11 @@
 package dev.mortise.lock.tck;
 
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.tck.internal.model.Clock;
 import java.time.Duration;
 
 /** A backend whose waiters queue in the store, and whose leases expire slightly late, follows all rules. */
-@Slow("tests the kit on a model store; the real stores run the same rules")
+@Thorough("tests the kit on a model store; the real stores run the same rules")
 class QueueTest extends LockTck {
     @Override
     protected Store store() {

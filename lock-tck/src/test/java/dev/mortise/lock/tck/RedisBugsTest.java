@@ -3,7 +3,7 @@ package dev.mortise.lock.tck;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.tck.internal.model.Clock;
 import dev.mortise.lock.tck.internal.model.Delays;
 import dev.mortise.lock.tck.internal.model.Rule;
@@ -23,7 +23,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Each {@link RedisBug} must be detected by its own rule. The stores' own runs show that correct backends pass. */
-@RealTime
+@Thorough
 class RedisBugsTest {
     private static final WrongTable<RedisBug> TABLE = new WrongTable<>("wrong-redis-backends.md");
     private static final Delays DELAYS =

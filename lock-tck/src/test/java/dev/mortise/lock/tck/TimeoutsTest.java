@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.LockBackend;
@@ -43,7 +43,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** A correct backend passes although some of its calls time out, and the retries hide no bug. */
-@RealTime
+@Thorough
 @ExtendWith(QuietLog.class)
 class TimeoutsTest {
     private static final Delays DELAYS = new Delays(Duration.ofMillis(150), Duration.ofSeconds(10));

@@ -3,7 +3,7 @@ package dev.mortise.lock.tck;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.entry;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.internal.model.Causes;
 import dev.mortise.lock.tck.internal.model.Checker;
@@ -43,7 +43,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Each backend in {@link Wrong} must be detected by its own rule; other rules do not count. */
-@RealTime
+@Thorough
 class WrongBackendsTest {
     private static final Duration LEASE = Duration.ofSeconds(1);
     private static final Stage STAGE = new Stage(false, false, false, true, List.of(LEASE.multipliedBy(100)), LEASE);

@@ -7,7 +7,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.QuietLog;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.spi.StoreUri;
@@ -27,7 +27,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Connects with the default call timeout, to hosts that are distant, dead or silent. */
-@RealTime
+@Thorough
 @ExtendWith(QuietLog.class)
 class ConnectTest {
     @AutoClose

@@ -1,7 +1,7 @@
 package dev.mortise.lock.zookeeper;
 
 import dev.mortise.lock.Seeds;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Fault;
@@ -22,7 +22,7 @@ import org.apache.zookeeper.client.ZKClientConfig;
 import org.junit.jupiter.api.Test;
 
 /** Checks that the kit finds a deliberate bug in the protocol; see {@link Seeds}. */
-@Slow("tests the kit, not the store")
+@Thorough("tests the kit, not the store")
 class SeededBugTest {
     /**
      * The bug is to renew with reads, which a partitioned server keeps serving until it notices the partition. The

@@ -8,8 +8,7 @@ import dev.mortise.lock.InCi;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LogLines;
-import dev.mortise.lock.RealTime;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.TcpProxy;
@@ -23,7 +22,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests sessions under the limits that servers set. */
-@RealTime
+@Thorough
 class SessionLimitsTest {
     private static ZooKeeperBackend connect(String hosts) {
         return ZooKeeperStore.connect(hosts, Duration.ofSeconds(3), Map.of());
@@ -34,7 +33,7 @@ class SessionLimitsTest {
     }
 
     @Test
-    @Slow("rule 8.1; adds new clients with a long lease while a follower hangs")
+    @Thorough("rule 8.1; adds new clients with a long lease while a follower hangs")
     void newClientsWithALongLeaseAvoidAHungFollower() throws Exception {
         try (ZooKeeperCluster cluster = new ZooKeeperCluster(3)) {
             cluster.server((cluster.leader() + 1) % 3).signal("STOP");
@@ -102,7 +101,7 @@ class SessionLimitsTest {
     }
 
     @Test
-    @Slow("loweredSessionTimeoutCausesNoSecondHolder")
+    @Thorough("loweredSessionTimeoutCausesNoSecondHolder")
     void holderKeepsItsLockWithTheLoweredTimeout() throws Exception {
         try (ZooKeeperServer server = new ZooKeeperServer("maxSessionTimeout=40000");
                 LockClient client = LockClient.connect("zookeeper://" + server.connectString())) {
@@ -119,7 +118,7 @@ class SessionLimitsTest {
 
     /** The end of a session is logged as one record with all its paths, and a server cannot read records over 2 MB. */
     @Test
-    @Slow("a load test")
+    @Thorough("a load test")
     void serverRestartsAfterSessionsWithMegabytesOfPaths() throws Exception {
         try (ZooKeeperServer server = new ZooKeeperServer()) {
             try (LockBackend backend = connect(server.connectString())) {

@@ -6,7 +6,7 @@ import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -17,7 +17,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The client's hosts file is a pipe without a writer, so each lookup hangs, and no DNS server is asked. */
-@RealTime
+@Thorough
 class SlowReverseDnsTest {
     private static final String REMEDY = "-Dzookeeper.sasl.client=false";
 

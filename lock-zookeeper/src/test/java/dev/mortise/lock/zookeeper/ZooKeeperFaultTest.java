@@ -6,8 +6,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.Holds;
 import dev.mortise.lock.Holds.Hold;
 import dev.mortise.lock.InCi;
-import dev.mortise.lock.RealTime;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.zookeeper.ProxiedClient.RenewalResult;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -26,7 +25,7 @@ import org.junit.jupiter.api.Test;
  * every history, holds do not overlap by the holders' own deadlines, tokens are unique and in holding order, a minority
  * grants nothing, and all clients are served again after the fault.
  */
-@RealTime
+@Thorough
 class ZooKeeperFaultTest {
     private static final Duration LEASE = Duration.ofSeconds(1);
 
@@ -178,7 +177,7 @@ class ZooKeeperFaultTest {
 
     /** Clients that lose the leader, or a majority, continue on another server. */
     @Test
-    @Slow("rule 6.2 under NETWORK_GONE; adds availability for clients that reach only some servers")
+    @Thorough("rule 6.2 under NETWORK_GONE; adds availability for clients that reach only some servers")
     void aClientIsCutFromSomeServers() throws Exception {
         load(3);
         int leader = three.leader();

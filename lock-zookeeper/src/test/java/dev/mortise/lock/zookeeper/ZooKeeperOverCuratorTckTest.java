@@ -1,6 +1,6 @@
 package dev.mortise.lock.zookeeper;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.LockBackend;
 import dev.mortise.lock.tck.Store;
@@ -13,7 +13,7 @@ import org.apache.curator.framework.CuratorFrameworkFactory;
 import org.apache.curator.retry.RetryOneTime;
 
 /** Runs the kit on {@link ZooKeeperLocks#over}. */
-@RealTime
+@Thorough
 class ZooKeeperOverCuratorTckTest extends StoreTck {
     @Override
     protected Store store() {

@@ -10,9 +10,9 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Loss;
-import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.TestSeed;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Attempt;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.tck.TcpProxy;
@@ -40,7 +40,7 @@ import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.Test;
 
 /** Tests locks on one server with lost responses, expired sessions, deleted nodes and interrupts. */
-@RealTime
+@Thorough
 class ZooKeeperSessionTest {
     private static final Random RANDOM = new Random(TestSeed.get());
 

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.TlsSuite;
 import dev.mortise.lock.internal.config.TlsOptions;
 import dev.mortise.lock.spi.LockBackend;
@@ -17,7 +17,7 @@ import java.util.Map;
 import javax.net.ssl.SSLSocketFactory;
 import org.junit.jupiter.api.Test;
 
-@RealTime
+@Thorough
 class ZooKeeperTlsTest extends TlsSuite {
     @Override
     protected int startServer(String certificate, boolean requiresClientCertificate) {

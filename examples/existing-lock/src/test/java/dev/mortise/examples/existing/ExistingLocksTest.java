@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.tck.PlainLock;
 import dev.mortise.lock.tck.TckRun;
 import dev.mortise.lock.tck.TcpProxy;
@@ -28,7 +28,7 @@ import redis.clients.jedis.RedisClient;
 import redis.clients.jedis.params.SetParams;
 
 /** Runs the TCK against five locks on one Redis server, and writes their reports to {@code target/reports}. */
-@RealTime
+@Thorough
 @Execution(ExecutionMode.CONCURRENT)
 class ExistingLocksTest {
     private static final String HOST = "127.0.0.1";

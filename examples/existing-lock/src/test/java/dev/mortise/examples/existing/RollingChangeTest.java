@@ -7,8 +7,8 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.QuietLog;
-import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Reservation;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.ThreadLock;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.shedlock.MortiseLockProvider;
@@ -44,7 +44,7 @@ import org.springframework.data.redis.connection.RedisStandaloneConfiguration;
 import org.springframework.data.redis.connection.jedis.JedisConnectionFactory;
 
 /** The samples of {@code docs/other-libraries.md}. Generation 1 has the old lock, 2 has both, and 3 has Mortise's. */
-@RealTime
+@Thorough
 @ExtendWith(QuietLog.class)
 class RollingChangeTest {
     private static final Duration HOUR = Duration.ofHours(1);

@@ -2,7 +2,7 @@ package dev.mortise.lock.bench;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import java.time.Duration;
 import java.util.EnumSet;
 import java.util.List;
@@ -12,7 +12,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Runs the scenarios on real servers. The runs are too short to measure speed. */
-@Slow("the benchmark")
+@Thorough("the benchmark")
 final class BenchTest {
     private static Results run(Tier tier, Set<Scenario> scenarios, Set<Peer> peers, String jvm) throws Exception {
         Duration brief = Duration.ofMillis(200);

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.DefaultSignals;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import java.io.BufferedReader;
 import java.io.File;
 import java.io.InputStreamReader;
@@ -21,7 +21,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Runs the command as a user would. */
-@Slow("the benchmark")
+@Thorough("the benchmark")
 final class MainTest {
     private Process start(Path folder, String... words) throws Exception {
         ProcessBuilder java =

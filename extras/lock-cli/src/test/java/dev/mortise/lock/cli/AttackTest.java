@@ -2,8 +2,8 @@ package dev.mortise.lock.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.RealTime;
 import dev.mortise.lock.TestSeed;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.cli.guardian.Machine;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -27,7 +27,7 @@ import org.junit.jupiter.api.io.TempDir;
  * Kills and stops mortise and its guardian at random times. No command may outlive its lock or overlap with another,
  * and no process may remain after the lease.
  */
-@RealTime
+@Thorough
 class AttackTest {
     private static final int LEASE = 2;
     private static final int AT_A_TIME = 3;

@@ -3,7 +3,7 @@ package dev.mortise.lock.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.cli.console.Arguments;
 import dev.mortise.lock.cli.console.Text;
 import java.io.ByteArrayOutputStream;
@@ -24,7 +24,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Each mistake prints one line with a remedy and no secret, and sets the exit code. The command does not run. */
-@Slow("argument handling; starts a JVM per input")
+@Thorough("argument handling; starts a JVM per input")
 class BadInputTest {
     /** All printable ASCII characters, in an order that no message contains by chance. */
     private static final String SECRET =

@@ -2,7 +2,7 @@ package dev.mortise.lock.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -14,7 +14,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Eight processes increment a number in a plain file under the lock, and no update is lost. */
-@RealTime
+@Thorough
 class CounterTest {
     private static final int PROCESSES = 8;
     private static final int RUNS = Integer.getInteger("mortise.counter.runs", 2);

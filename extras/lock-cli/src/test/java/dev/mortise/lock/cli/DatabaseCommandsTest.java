@@ -2,8 +2,7 @@ package dev.mortise.lock.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.RealTime;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.jdbc.MariaDbServer;
 import java.nio.file.Path;
 import java.util.List;
@@ -12,7 +11,7 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
 /** {@code mortise prune}, and the commands on MySQL. */
-@RealTime
+@Thorough
 class DatabaseCommandsTest extends CommandTest {
     @Test
     void pruneRefusesWhatItCannotPrune() throws Exception {
@@ -24,7 +23,7 @@ class DatabaseCommandsTest extends CommandTest {
     }
 
     @Test
-    @Slow("a second run of the kit on this store")
+    @Thorough("a second run of the kit on this store")
     void theCommandsWorkOnMySql() throws Exception {
         try (MariaDbServer server = MariaDbServer.mySql(Map.of())) {
             // On a busy machine, a new JVM's first TLS handshake can take the whole default call timeout.

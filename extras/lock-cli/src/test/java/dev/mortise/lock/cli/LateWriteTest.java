@@ -2,7 +2,7 @@ package dev.mortise.lock.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -16,7 +16,7 @@ import org.junit.jupiter.api.io.TempDir;
  * The fence rejects a process that the guardian cannot stop. The process leaves its session, pauses until another
  * holder has the lock, and can then neither write nor read with its old token.
  */
-@RealTime
+@Thorough
 class LateWriteTest {
     private final Processes processes = new Processes();
 

@@ -5,8 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.gson.JsonParser;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.RealTime;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.sql.Connection;
@@ -22,7 +21,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** What {@code mortise list} prints can be pasted into a shell, and fits the launchers' heap. */
-@RealTime
+@Thorough
 class ListTest extends CommandTest {
     private static final List<String> NAMES = Stream.of(
                     "plain/1#once",
@@ -99,7 +98,7 @@ class ListTest extends CommandTest {
 
     @ParameterizedTest
     @ValueSource(ints = {1, 504})
-    @Slow("lists 100,000 locks")
+    @Thorough("lists 100,000 locks")
     void theLargestListFitsTheHeap(int length) throws Exception {
         // One character beyond Latin-1 doubles the size of a string.
         String name = "x".repeat(length) + "\u0416";

@@ -2,7 +2,7 @@ package dev.mortise.lock.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.cli.console.Failure;
 import java.io.File;
 import java.nio.file.Files;
@@ -20,7 +20,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Paths with an accent in cron's locale. A shell creates them, because this JVM may have that locale too. */
-@RealTime
+@Thorough
 class LocaleTest {
     @TempDir
     private Path folder;

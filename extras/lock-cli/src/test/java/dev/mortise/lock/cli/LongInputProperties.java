@@ -8,7 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.cli.console.Arguments;
 import dev.mortise.lock.cli.console.Failure;
 import dev.mortise.lock.spi.Option;
@@ -68,7 +68,7 @@ class LongInputProperties {
     }
 
     @Property(tries = 600)
-    @RealTime
+    @Thorough
     void uris(@ForAll("places") String place, @ForAll("texts") String text) {
         assertRefused(() -> LockClient.connect(place.replace("*", text), Map.of("call-timeout", "20ms"))
                 .close());

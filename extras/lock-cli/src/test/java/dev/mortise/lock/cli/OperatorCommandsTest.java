@@ -8,7 +8,7 @@ import com.google.gson.JsonParser;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.Outcome;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -17,7 +17,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** {@code mortise list}, {@code mortise break} and {@code --json}. */
-@RealTime
+@Thorough
 class OperatorCommandsTest extends CommandTest {
     private static final String ODD_NAME = "a\"\\\n\u001b[2J\u202e%s<b>\u00fc\ud83d\udd12";
     private static final String ODD_LABEL = "\"},{\\%d";

@@ -3,7 +3,7 @@ package dev.mortise.lock.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.cli.console.Failure;
 import dev.mortise.lock.redis.RedisServer;
 import dev.mortise.lock.tck.TcpProxy;
@@ -22,7 +22,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * Runs as other users than root. A database file is in a folder that all users can write, such as {@code /var/lock}, and
  * only its owner can write the file.
  */
-@RealTime
+@Thorough
 class OtherUsersTest extends CommandTest {
     private static final int OWNER = 61001;
     private static final int READER = 61002;

@@ -3,7 +3,6 @@ package dev.mortise.lock.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import dev.mortise.lock.InCi;
 import dev.mortise.lock.cli.guardian.Machine;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -147,7 +146,6 @@ abstract class OutliveContract {
     }
 
     @Test
-    @InCi("a command that outlives its killed holder")
     void killed() throws Exception {
         Mortise holder = start(holder());
         Mortise next = waiting();
@@ -158,7 +156,6 @@ abstract class OutliveContract {
 
     /** The holder resumes after another process has taken the lock, and reports the loss. */
     @Test
-    @InCi("a command that outlives the lease of its paused holder")
     void stopped() throws Exception {
         Mortise holder = start(holder());
         Mortise next = waiting();

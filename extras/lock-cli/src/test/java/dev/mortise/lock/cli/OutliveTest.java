@@ -3,7 +3,8 @@ package dev.mortise.lock.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.InCi;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.cli.guardian.Machine;
 import java.io.IOException;
 import java.io.OutputStream;
@@ -15,11 +16,25 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
 /** The command never outlives the lock on the default store, even if the guardian fails or a terminal sends signals. */
-@RealTime
+@Thorough
 class OutliveTest extends OutliveContract {
     @Override
     List<String> store() {
         return List.of();
+    }
+
+    @Test
+    @InCi("a command that outlives its killed holder")
+    @Override
+    void killed() throws Exception {
+        super.killed();
+    }
+
+    @Test
+    @InCi("a command that outlives the lease of its paused holder")
+    @Override
+    void stopped() throws Exception {
+        super.stopped();
     }
 
     @Override

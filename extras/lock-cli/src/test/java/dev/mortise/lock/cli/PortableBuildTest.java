@@ -2,7 +2,7 @@ package dev.mortise.lock.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -15,7 +15,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 /** A checkout with Git's Windows defaults, on a path without {@code flock}, {@code setsid} or {@code stat}. */
-@RealTime
+@Thorough
 class PortableBuildTest extends CommandTest {
     private static final String PROGRAMS =
             "java javac jar mvn sh basename cat chmod cksum cp cut date dirname expr find"

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.cli.store.ReadRetries;
 import dev.mortise.lock.cli.store.Store;
 import dev.mortise.lock.redis.RedisServer;
@@ -18,7 +18,7 @@ import picocli.CommandLine;
 import picocli.CommandLine.ParseResult;
 
 /** A short lease in the store's URI must not make the reading commands give up after one slow response. */
-@RealTime
+@Thorough
 class ReadRetriesTest extends CommandTest {
     private static final String NAME = "wanted";
 

@@ -7,9 +7,8 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.LeaseLostException;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.Outcome;
-import dev.mortise.lock.RealTime;
 import dev.mortise.lock.Reservation;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.etcd.EtcdServer;
 import dev.mortise.lock.jdbc.MariaDbServer;
 import dev.mortise.lock.jdbc.PostgresServer;
@@ -51,7 +50,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The recipes on each real store, with two clients. */
-@RealTime
+@Thorough
 @ParameterizedClass
 @ValueSource(
         strings = {
@@ -342,7 +341,7 @@ class RecipesOnStoresTest {
     }
 
     @TestFactory
-    @Slow("reserves and sells 20,000 seats")
+    @Thorough("reserves and sells 20,000 seats")
     Stream<DynamicTest> flashSale() {
         return Stream.of("redis", "postgresql", "etcd")
                 .filter(kind::equals)

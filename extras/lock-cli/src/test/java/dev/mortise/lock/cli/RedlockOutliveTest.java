@@ -3,7 +3,7 @@ package dev.mortise.lock.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.redis.RedisServer;
 import java.nio.file.Files;
 import java.time.Duration;
@@ -15,7 +15,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** {@code mortise run} on a majority of five servers, with {@code mortise init} and {@code mortise replace}. */
-@Slow("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian; adds the two together")
+@Thorough("rules 3.1, 6.2 and 6.8 cover the store; OutliveTest covers the guardian; adds the two together")
 class RedlockOutliveTest extends OutliveContract {
     private final List<RedisServer> servers =
             Stream.generate(RedisServer::new).limit(5).collect(Collectors.toList());

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.mongodb.client.MongoCollection;
 import com.mongodb.client.model.Filters;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.etcd.EtcdServer;
 import dev.mortise.lock.jdbc.PostgresServer;
 import dev.mortise.lock.mongodb.MongoServer;
@@ -20,7 +20,7 @@ import org.bson.Document;
 import org.junit.jupiter.api.Test;
 
 /** What a plain {@code mortise run} asks of its store, although it looks for 33 locks of a shared lock with its name. */
-@RealTime
+@Thorough
 class RunCostTest extends CommandTest {
     /** Long enough for a busy machine to send all the requests that do not wait for each other. */
     private static final Duration ROUND_TRIP = Duration.ofMillis(400);

@@ -7,7 +7,7 @@ import static org.assertj.core.api.Assertions.catchThrowable;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.util.Map;
@@ -89,7 +89,7 @@ class SecretProperties {
     }
 
     @Property(tries = 5000)
-    @RealTime
+    @Thorough
     void noPartOfAPasswordIsShown(@ForAll("uris") String uri) {
         ByteArrayOutputStream shown = new ByteArrayOutputStream();
         StreamHandler log = new StreamHandler(shown, new SimpleFormatter());

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.etcd.EtcdServer;
 import dev.mortise.lock.jdbc.JdbcFence;
 import dev.mortise.lock.redis.RedisServer;
@@ -13,7 +13,7 @@ import java.sql.DriverManager;
 import org.junit.jupiter.api.Test;
 
 /** The steps of {@code docs/operation.md}, from Redis to etcd and back. */
-@RealTime
+@Thorough
 class StoreChangeTest {
     private static long token(String uri) throws InterruptedException {
         try (LockClient client = LockClient.connect(uri)) {

@@ -6,8 +6,7 @@ import static org.awaitility.Awaitility.await;
 import dev.mortise.lock.Certificates;
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.RealTime;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.etcd.EtcdServer;
 import dev.mortise.lock.jdbc.PostgresServer;
 import dev.mortise.lock.redis.RedisServer;
@@ -56,7 +55,7 @@ import org.junit.jupiter.api.parallel.ExecutionMode;
 
 /** Tests {@code mortise tck} on stores that hold other applications' data. */
 @Execution(ExecutionMode.CONCURRENT)
-@RealTime
+@Thorough
 class TckTest {
     private static final String SECRET = "sEsAmE-oPeN";
 
@@ -118,7 +117,7 @@ class TckTest {
 
     /** All rules hold on a shared Redis, other keys are unchanged, and no output shows the password. */
     @Test
-    @Slow("a second run of the kit on this store")
+    @Thorough("a second run of the kit on this store")
     void redisInUse() throws Exception {
         try (RedisServer server = new RedisServer("--appendonly", "yes")) {
             server.ask("ACL", "SETUSER", "app", "on", ">" + SECRET, "~*", "&*", "+@all");
@@ -185,7 +184,7 @@ class TckTest {
 
     /** Managed services often forbid CONFIG. */
     @Test
-    @Slow("report wording")
+    @Thorough("report wording")
     void checkThatWasNotPermittedIsReported() throws Exception {
         try (RedisServer server = new RedisServer("--appendonly", "no")) {
             server.ask("ACL", "SETUSER", "default", "-config");
@@ -279,7 +278,7 @@ class TckTest {
 
     /** On a shared etcd, the kit leaves no keys and changes no others. */
     @Test
-    @Slow("a second run of the kit on this store")
+    @Thorough("a second run of the kit on this store")
     void etcdInUse() throws Exception {
         try (EtcdServer server = new EtcdServer()) {
             server.ctl("put", "somebody", "theirs");
@@ -299,7 +298,7 @@ class TckTest {
 
     /** On a shared ZooKeeper, the kit leaves only container nodes, which the servers remove. */
     @Test
-    @Slow("a second run of the kit on this store")
+    @Thorough("a second run of the kit on this store")
     void zooKeeperInUse() throws Exception {
         try (ZooKeeperServer server = new ZooKeeperServer("tickTime=400");
                 ZooKeeper admin = new ZooKeeper(server.connectString(), 10_000, event -> {})) {
@@ -329,7 +328,7 @@ class TckTest {
      * tables are dropped even after a signal, and the kit leaves only rows without an owner.
      */
     @Test
-    @Slow("a second run of the kit on this store")
+    @Thorough("a second run of the kit on this store")
     void postgresInUse() throws Exception {
         try (PostgresServer server = new PostgresServer()) {
             server.sql(
@@ -444,7 +443,7 @@ class TckTest {
 
     /** A broken rule is printed with its details and sets the exit code. */
     @Test
-    @Slow("report wording")
+    @Thorough("report wording")
     void broken() throws Exception {
         Path services = Files.createDirectories(folder.resolve("more/META-INF/services"));
         Files.writeString(services.resolve(BackendProvider.class.getName()), AlwaysReleases.class.getName());

@@ -2,14 +2,14 @@ package dev.mortise.lock.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import java.net.InetSocketAddress;
 import java.net.Socket;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Each store's library fails and logs in its own way, but the user gets one line that names the address. */
-@RealTime
+@Thorough
 class UnreachableStoreTest extends CommandTest {
     @ParameterizedTest
     @ValueSource(

@@ -11,7 +11,7 @@ import dev.mortise.lock.Holds;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
 import dev.mortise.lock.spi.LockBackend;
@@ -34,7 +34,7 @@ import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 
 /** Puts chosen calls into one batch, which the kit's concurrent calls do only by chance. */
-@RealTime
+@Thorough
 class CombiningTest {
     private static final Duration LONG = Duration.ofMinutes(2);
 

@@ -20,7 +20,7 @@ import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.LogLines;
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.spi.BackendContext;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
@@ -44,7 +44,7 @@ import org.junit.jupiter.api.function.Executable;
 import org.junit.jupiter.api.io.TempDir;
 
 /** What the kit cannot see: the stored documents, logins and the application's client. */
-@RealTime
+@Thorough
 class MongoBackendTest {
     private static final Duration LONG = Duration.ofMinutes(2);
 

@@ -2,7 +2,7 @@ package dev.mortise.lock.mongodb;
 
 import com.mongodb.client.MongoClient;
 import com.mongodb.client.MongoClients;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.OwnClientStore;
 import dev.mortise.lock.tck.testing.StoreTck;
@@ -11,7 +11,7 @@ import java.time.Duration;
 import java.util.Set;
 
 /** Checks the rules on a standalone server, over an application's client that does not wait for its writes. */
-@RealTime
+@Thorough
 class OverClientTckTest extends StoreTck {
     @Override
     protected Store store() throws IOException {

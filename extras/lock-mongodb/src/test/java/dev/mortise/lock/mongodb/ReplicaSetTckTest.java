@@ -1,13 +1,13 @@
 package dev.mortise.lock.mongodb;
 
 import dev.mortise.lock.InCi;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.testing.StoreTck;
 import java.io.IOException;
 
 /** Checks the rules of {@code docs/tck/spec.md} on three members. */
-@RealTime
+@Thorough
 @InCi("the kit's short run on MongoDB")
 class ReplicaSetTckTest extends StoreTck {
     @Override

@@ -6,12 +6,12 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.LogLines;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import java.util.List;
 import org.bson.Document;
 import org.junit.jupiter.api.Test;
 
-@Slow("starts replica sets; availability, not safety")
+@Thorough("starts replica sets; availability, not safety")
 class SetupTest {
     @Test
     void theFirstAndLaterClientsConnectWhileAMemberIsDown() throws Exception {

@@ -12,7 +12,7 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.Ports;
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.tck.testing.ServerProcess;
 import java.io.InputStream;
 import java.io.OutputStream;
@@ -29,7 +29,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** {@code mongodb+srv://} with a DNS server, TLS and a login, as hosted services use it. */
-@Slow("DNS configuration")
+@Thorough("DNS configuration")
 class SrvTest {
     private static final String NAME = "locks.example.com";
     private static final String HOST = "elsewhere.example.com";

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.fail;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.giftcards.Purse;
 import dev.mortise.lock.giftcards.Purse.Card;
 import dev.mortise.lock.giftcards.Purse.Receipt;
@@ -28,7 +28,7 @@ import org.springframework.context.annotation.Configuration;
 import org.springframework.dao.OptimisticLockingFailureException;
 
 /** The results of programs that rely on what they have loaded before the lock, as they can with plain Spring. */
-@RealTime
+@Thorough
 class HibernateGuardsTest extends JpaApplications {
     private static final int CARDS = 10;
     private static final int RIVALS = 6;

@@ -3,7 +3,7 @@ package dev.mortise.lock.spring;
 import static dev.mortise.lock.spring.Calls.Lock.PLAIN;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.jdbc.PostgresServer;
 import java.util.concurrent.atomic.AtomicInteger;
 import javax.sql.DataSource;
@@ -15,7 +15,7 @@ import org.springframework.context.annotation.Configuration;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
 
 /** PostgreSQL's driver sends a request for each question about a connection's isolation level. */
-@RealTime
+@Thorough
 class IsolationQuestionTest extends JpaApplications {
     @Configuration(proxyBeanMethods = false)
     static class Counting {

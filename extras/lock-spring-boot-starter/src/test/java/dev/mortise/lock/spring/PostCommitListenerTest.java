@@ -2,7 +2,7 @@ package dev.mortise.lock.spring;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.jdbc.PostgresServer;
 import dev.mortise.lock.spring.jpa.Article.Reply;
 import java.util.ArrayList;
@@ -18,7 +18,7 @@ import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 
 /** Hibernate's own listeners run within its commit, and on PostgreSQL a call needs another one to compare a {@code @Lob}. */
-@RealTime
+@Thorough
 class PostCommitListenerTest extends JpaApplications {
     private record AfterInsert(Consumer<Object> withId) implements PostCommitInsertEventListener {
         @Override

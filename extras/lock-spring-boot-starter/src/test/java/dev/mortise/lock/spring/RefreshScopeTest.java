@@ -8,7 +8,7 @@ import static org.awaitility.Awaitility.await;
 import com.zaxxer.hikari.HikariDataSource;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
-import dev.mortise.lock.RealTime;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.jdbc.PostgresServer;
 import java.io.IOException;
 import java.io.Writer;
@@ -50,7 +50,7 @@ import org.springframework.core.env.Environment;
 import org.springframework.jdbc.datasource.DelegatingDataSource;
 
 /** {@code mortise.data-source} on a pool that Spring Cloud replaces at each refresh. */
-@RealTime
+@Thorough
 class RefreshScopeTest extends Applications {
     @AutoClose
     private static final PostgresServer SERVER = new PostgresServer();

@@ -44,10 +44,7 @@ public final class ConformanceTable {
         }
 
         private TestLevel firstFullRun() {
-            if (FULL_IN_CI.contains(test)) {
-                return TestLevel.CI;
-            }
-            return usesOwnClient() || store.matches("(MySQL|MongoDB).*") ? TestLevel.MODULE : TestLevel.FAULTS;
+            return FULL_IN_CI.contains(test) ? TestLevel.FAULTS : TestLevel.THOROUGH;
         }
 
         boolean usesOwnClient() {
@@ -62,7 +59,7 @@ public final class ConformanceTable {
                     .isSubsetOf(knownFailures);
             Map<String, String> untested = rules(report, "skipped");
             Set<String> held = new HashSet<>(rules(report, "passed").keySet());
-            // The module level checks the load test, and a known failure may depend on timing.
+            // The thorough level checks the load test, and a known failure may depend on timing.
             if (!skipped.contains("8.6") && untested.remove("8.6", "mortise.tck.skip-load is set")) {
                 held.add("8.6");
             }

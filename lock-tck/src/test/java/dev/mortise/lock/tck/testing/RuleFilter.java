@@ -44,8 +44,8 @@ public final class RuleFilter implements PostDiscoveryFilter {
         ConformanceTable.Row row = ConformanceTable.rowOf(test);
         boolean furtherSqlStore = row.module().equals("lock-jdbc") && !ConformanceTable.FULL_IN_CI.contains(row.test());
         return switch (RuleTest.of(rule).method()) {
-            case CUTS -> furtherSqlStore ? TestLevel.FAULTS : TestLevel.FIRST;
-            case TRIAL -> furtherSqlStore ? TestLevel.FAULTS : TestLevel.CI;
+            case CUTS -> furtherSqlStore ? TestLevel.THOROUGH : TestLevel.FIRST;
+            case TRIAL -> furtherSqlStore ? TestLevel.THOROUGH : TestLevel.FAULTS;
             default -> TestLevel.FIRST;
         };
     }

@@ -2,7 +2,7 @@ package dev.mortise.lock.redlock.internal.protocol;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.mortise.lock.Slow;
+import dev.mortise.lock.Thorough;
 import dev.mortise.lock.redlock.internal.protocol.SimulatedScenario.Faults;
 import dev.mortise.lock.redlock.internal.protocol.Simulation.Property;
 import java.util.EnumSet;
@@ -38,7 +38,7 @@ class MutantTest {
     /** Generated scenarios find each mutant too. Prints a line for the corpus. */
     @ParameterizedTest
     @EnumSource(mode = EnumSource.Mode.EXCLUDE, names = "NONE")
-    @Slow("tests the generator; areCaught covers every mutant")
+    @Thorough("tests the generator; areCaught covers every mutant")
     void areFoundByGeneratedScenarios(Mutant mutant) {
         for (long seed = 1; seed <= SEEDS; seed++) {
             for (Faults faults : Faults.values()) {
