@@ -4,6 +4,7 @@ import io.netty.channel.Channel;
 import io.netty.channel.ChannelHandlerContext;
 import io.netty.channel.ChannelInboundHandlerAdapter;
 import io.netty.channel.socket.nio.NioSocketChannel;
+import java.io.IOException;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -11,6 +12,15 @@ import java.util.concurrent.TimeUnit;
  * 1.86 it tries no other address of the name meanwhile. Runs on the channel's event loop.
  */
 final class GreetingLimit extends ChannelInboundHandlerAdapter {
+    /** The reason for which a connection was closed. */
+    static final class Exceeded extends IOException {
+        private static final long serialVersionUID = 1;
+
+        private Exceeded(long limitMillis) {
+            super("a new connection stayed silent for " + limitMillis + " ms");
+        }
+    }
+
     private final long limitMillis;
 
     private GreetingLimit(long limitMillis) {
@@ -35,8 +45,9 @@ final class GreetingLimit extends ChannelInboundHandlerAdapter {
         context.fireChannelRead(message);
     }
 
-    private static void closeIfSilent(ChannelHandlerContext context) {
+    private void closeIfSilent(ChannelHandlerContext context) {
         if (!context.isRemoved()) {
+            context.fireExceptionCaught(new Exceeded(limitMillis)); // gRPC fails the waiting calls with it.
             var _ = context.close();
         }
     }
