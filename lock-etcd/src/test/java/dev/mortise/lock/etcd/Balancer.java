@@ -6,15 +6,24 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.net.SocketTimeoutException;
+import java.time.Duration;
+import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
 
 /** One address in front of etcd's members. Unlike a proxy's, its partition also drops the packets of a TCP handshake. */
 final class Balancer implements AutoCloseable {
     /** The port that new connections reach. */
     volatile int target;
+
+    /** The latency that the responses of new connections get. Data that is sent together arrives together. */
+    volatile Supplier<Duration> latency = () -> Duration.ZERO;
 
     final AtomicInteger connections = new AtomicInteger();
 
@@ -32,8 +41,16 @@ final class Balancer implements AutoCloseable {
         Threads.start("test-balancer", this::accept);
     }
 
+    int port() {
+        return listener.getLocalPort();
+    }
+
+    long openConnections() {
+        return sockets.stream().filter(socket -> !socket.isClosed()).count();
+    }
+
     String uri() {
-        return "etcd://127.0.0.1:" + listener.getLocalPort();
+        return "etcd://127.0.0.1:" + port();
     }
 
     private void accept() {
@@ -45,10 +62,30 @@ final class Balancer implements AutoCloseable {
                 connections.incrementAndGet();
                 Socket server = new Socket(InetAddress.getLoopbackAddress(), target);
                 Threads.start("test-balancer", () -> EtcdCluster.copy(client, server));
-                Threads.start("test-balancer", () -> EtcdCluster.copy(server, client));
+                Supplier<Duration> own = latency;
+                Threads.start("test-balancer", () -> copyLate(server, client, own));
             } catch (IOException e) {
                 // The listener was closed.
             }
+        }
+    }
+
+    private static void copyLate(Socket from, Socket to, Supplier<Duration> latency) {
+        try (from;
+                to;
+                ExecutorService inOrder = Executors.newSingleThreadExecutor()) {
+            byte[] buffer = new byte[1 << 16];
+            for (int length; (length = from.getInputStream().read(buffer)) >= 0; ) {
+                byte[] data = Arrays.copyOf(buffer, length);
+                long due = System.nanoTime() + latency.get().toNanos();
+                var _ = inOrder.submit(() -> {
+                    TimeUnit.NANOSECONDS.sleep(due - System.nanoTime());
+                    to.getOutputStream().write(data);
+                    return null;
+                });
+            }
+        } catch (IOException e) {
+            // One side has closed the connection.
         }
     }
 

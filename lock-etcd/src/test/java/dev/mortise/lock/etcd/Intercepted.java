@@ -14,6 +14,7 @@ import io.etcd.jetcd.api.TxnRequest;
 import io.grpc.Status;
 import java.lang.reflect.Proxy;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.function.UnaryOperator;
@@ -39,6 +40,7 @@ final class Intercepted {
                     case "txn" -> onTxn.apply((TxnRequest) arguments[0]);
                     case "keepAlive" -> real.keepAlive((Long) arguments[0]).thenApply(onKeepAlive);
                     case "watch" -> losesWatchEvents ? silentWatch(arguments) : method.invoke(real, arguments);
+                    case "former" -> Optional.empty(); // Its requests would pass the test by.
                     case "close" -> {
                         beforeClose.run();
                         yield method.invoke(real, arguments);
