@@ -70,7 +70,9 @@ final class Handover {
         // A delayed create could otherwise restore the key on the shared lease, and nothing would remove it.
         claims.settle(state, limit);
         long leaseId = requests.grant(state.lease().seconds()).await(limit).leaseId();
-        if (!requests.txn(state.move(leaseId, leaseId)).await(limit).succeeded()) {
+        if (!requests.txn(ClaimWrites.move(state, leaseId, leaseId))
+                .await(limit)
+                .succeeded()) {
             throw ended();
         }
     }
@@ -137,7 +139,7 @@ final class Handover {
                 .addCompare(Ops.absent(heir.key()))
                 .addCompare(Ops.absent(heir.marker()))
                 .addAllSuccess(clearQueue(heldKey, heir))
-                .mergeFrom(heir.create().build())
+                .mergeFrom(ClaimWrites.create(heir).build())
                 .addFailure(Ops.get(heir.key()));
         long sent = settings.now();
         Result result = claims.create(heir, request, true, limit);

@@ -95,7 +95,7 @@ final class Release {
     private static List<RequestOp> readAndDelete(StoredLayout keys, Claim claim, @Nullable ClaimState state) {
         List<RequestOp> operations = new ArrayList<>();
         operations.add(Ops.get(state != null && state.wasGranted() ? ownKey(state) : Ops.oldest(keys, 2)));
-        operations.addAll(Claims.deletes(keys, claim));
+        operations.addAll(ClaimWrites.deletes(keys, claim));
         return operations;
     }
 
@@ -140,10 +140,10 @@ final class Release {
     /** Deletes the claim's keys and, if no other claim is queued, creates those of {@code next}. */
     private boolean pass(ClaimState state, ClaimState next, Consumer<Attempt> passed, Deadline limit)
             throws StoreFailure, InterruptedException {
-        TxnRequest.Builder request = next.create()
+        TxnRequest.Builder request = ClaimWrites.create(next)
                 .addCompare(Ops.createdAt(state.key(), state.token()))
                 .addCompare(Ops.allCreatedAt(state.keys(), state.token()))
-                .addAllSuccess(Claims.deletes(state.keys(), state.claim()))
+                .addAllSuccess(ClaimWrites.deletes(state.keys(), state.claim()))
                 .addAllFailure(readAndDelete(state.keys(), state.claim(), state));
         try {
             Result result;

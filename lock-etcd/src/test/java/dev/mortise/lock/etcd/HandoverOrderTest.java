@@ -69,7 +69,7 @@ class HandoverOrderTest {
             }
             return takeover.toBuilder()
                     .clearSuccess()
-                    .addAllSuccess(Claims.deletes(StoredLayout.of(StoredLayout.PREFIX, held.name()), held))
+                    .addAllSuccess(ClaimWrites.deletes(StoredLayout.of(StoredLayout.PREFIX, held.name()), held))
                     .addAllSuccess(takeover.getSuccessList().stream()
                             .filter(op -> this != WAITERS_KEPT || op.hasRequestPut())
                             .toList())
