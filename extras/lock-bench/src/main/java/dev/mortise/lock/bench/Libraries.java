@@ -88,6 +88,16 @@ final class Libraries {
                     }
                 }
 
+                /** A renewal is due after a third of the lease, and the holder's deadline is 1 % before its end. */
+                @Override
+                public Duration untilRenewal() {
+                    Duration whole = client.lease();
+                    return Objects.requireNonNull(lease)
+                            .remaining()
+                            .plus(whole.dividedBy(100))
+                            .minus(whole.multipliedBy(2).dividedBy(3));
+                }
+
                 @Override
                 public boolean verify() {
                     return Objects.requireNonNull(lease).isHeld() && lease.release();

@@ -3,6 +3,8 @@ package dev.mortise.lock.bench;
 import dev.mortise.lock.bench.Demand.Calls;
 import dev.mortise.lock.bench.Demand.Served;
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -20,7 +22,8 @@ import picocli.CommandLine.Parameters;
         name = "overload",
         description = {
             "Limits a store's capacity, offers it 2 and 5 times that, and then half of it.",
-            "The exit status is 1 if holds overlapped, a held lock or a leader was lost, or the store did not recover."
+            "The exit status is 1 if holds overlapped, a held lock was lost, or the store did not recover. Without --stall,"
+                    + " a lost leader counts too."
         },
         sortOptions = false,
         mixinStandardHelpOptions = true)
@@ -29,6 +32,8 @@ final class Overload implements Callable<Integer> {
     private static final int THREADS = 128;
     private static final int RELAY_THREADS = 16;
     private static final Duration STALL = Duration.ofSeconds(10);
+    private static final Duration POLL = Duration.ofMillis(100);
+    private static final int MOST_POLLS = 300;
     private static final Duration ELECTION_TARGET = Duration.ofSeconds(15);
     private static final Duration RECOVERY_STEP = Duration.ofSeconds(3);
     private static final int MOST_RECOVERY_STEPS = 10;
@@ -41,6 +46,10 @@ final class Overload implements Callable<Integer> {
         ZOOKEEPER(Peer.MORTISE_ZOOKEEPER, Peer.CURATOR, 5),
         POSTGRES(Peer.MORTISE_ADVISORY_POSTGRES, Peer.SHEDLOCK_POSTGRES, 10),
         POSTGRES_TABLE(Peer.MORTISE_TABLE_POSTGRES, Peer.SHEDLOCK_POSTGRES, 10),
+        MARIADB(Peer.MORTISE_ADVISORY_MARIADB, Peer.SHEDLOCK_MARIADB, 10),
+        MARIADB_TABLE(Peer.MORTISE_TABLE_MARIADB, Peer.SHEDLOCK_MARIADB, 10),
+        MYSQL(Peer.MORTISE_ADVISORY_MYSQL, Peer.SHEDLOCK_MYSQL, 20),
+        MYSQL_TABLE(Peer.MORTISE_TABLE_MYSQL, Peer.SHEDLOCK_MYSQL, 20),
         MONGODB(Peer.MORTISE_MONGODB, Peer.SHEDLOCK_MONGODB, 50);
 
         private final Peer mortise;
@@ -75,7 +84,10 @@ final class Overload implements Callable<Integer> {
             description = "Instead of the quota, a relay with one queue and a byte rate worth N locks/s.")
     private int relayLocks;
 
-    @Option(names = "--stall", description = "Instead of the excess demand, a stall of 10 s at 0.7 of the capacity.")
+    @Option(
+            names = "--stall",
+            description =
+                    "Instead of the excess demand, a stall of 10 s at 0.7 of the capacity, just before a renewal.")
     private boolean stall;
 
     @Option(
@@ -149,22 +161,45 @@ final class Overload implements Callable<Integer> {
     }
 
     /** Returns whether the store recovered. */
-    private boolean overload(Demand demand, Bystanders bystanders) throws InterruptedException {
+    private boolean overload(Demand demand, Bystanders bystanders) throws InterruptedException, IOException {
         long start = System.nanoTime();
         int locks = demand.saturate(relayLocks > 0 ? RELAY_THREADS : THREADS, part(3));
         long capacity = locks * 1_000_000_000L / (System.nanoTime() - start);
         System.out.println("capacity: " + capacity + " locks/s");
         double calm = capacity * (stall ? 0.7 : 0.5);
         print("before", demand.offer(calm, part(8)), capacity);
-        if (stall) {
-            bottlenecks.forEach(each -> each.stall(STALL));
-            demand.offer(calm, STALL);
-            bystanders.startCandidates();
-        } else {
+        if (!stall) {
             print("at 2 times", demand.offer(2.0 * capacity, part(1)), capacity);
             bystanders.startCandidates();
             print("at 5 times", demand.offer(5.0 * capacity, part(1)), capacity);
+            return recovers(demand, calm, capacity);
         }
+        // The leases have the least time left just before a renewal. A peer does not tell when that is.
+        for (int i = 0; calls != Calls.PEER && !bystanders.renewWithin(POLL.multipliedBy(4)); i++) {
+            if (i == MOST_POLLS) {
+                throw new IllegalStateException("no renewal became due; raise --quota");
+            }
+            demand.offer(calm, POLL);
+        }
+        long connections = acceptedConnections();
+        bottlenecks.forEach(each -> each.stall(STALL));
+        demand.offer(calm, STALL);
+        bystanders.startCandidates();
+        boolean recovered = recovers(demand, calm, capacity);
+        System.out.println("logins since the stall began: " + (acceptedConnections() - connections));
+        return recovered;
+    }
+
+    /** Those of the whole machine, because a stalled server cannot be asked, and PostgreSQL counts no cancel request. */
+    private static long acceptedConnections() throws IOException {
+        List<List<String>> tcp = Files.readAllLines(Path.of("/proc/net/snmp")).stream()
+                .filter(line -> line.startsWith("Tcp:"))
+                .map(line -> List.of(line.split(" ", -1)))
+                .toList();
+        return Long.parseLong(tcp.get(1).get(tcp.get(0).indexOf("PassiveOpens")));
+    }
+
+    private static boolean recovers(Demand demand, double calm, long capacity) throws InterruptedException {
         for (int step = 1; step <= MOST_RECOVERY_STEPS; step++) {
             Served served = demand.offer(calm, RECOVERY_STEP);
             print("after", served, capacity);
@@ -197,6 +232,7 @@ final class Overload implements Callable<Integer> {
                     + bystanders.electedWithin(ELECTION_TARGET) + " of " + Bystanders.CANDIDATES);
             System.out.println("told 'held' for a new name: " + demand.toldHeld());
         }
-        return lost == 0 && bystanders.overlaps() == 0 && bystanders.lostLeaders() == 0;
+        // A leader steps down with a fifth of its lease left, so a stall may end its term.
+        return lost == 0 && bystanders.overlaps() == 0 && (stall || bystanders.lostLeaders() == 0);
     }
 }

@@ -54,6 +54,16 @@ final class MainTest {
         assertThat(folder).isEmptyDirectory();
     }
 
+    @Test
+    void a_stall(@TempDir Path folder) throws Exception {
+        Process process = start(folder, "overload redis --seconds 2 --quota=10 --stall".split(" ", -1));
+        String out = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+        process.waitFor();
+        assertThat(out)
+                .containsPattern("logins since the stall began: [1-9]")
+                .contains("lost locks: 0 of 48", "overlaps: 0 in");
+    }
+
     /** Ctrl-C in the middle ends the servers and the processes, and removes their folders. */
     @Test
     void interrupted(@TempDir Path folder) throws Exception {
