@@ -34,20 +34,20 @@ class TutorialTest extends Programs {
 
     @Test
     void theReadmesProgramWritesItsFile() throws Exception {
-        save("README.md", 2);
+        save("README.md", 4);
         assertThat(finish(run(""))).containsPattern("token \\d+");
         assertThat(data.resolve("report.txt")).hasContent("done");
     }
 
     @Test
     void theReadmesStoresAreChosenAndItsKitCompiles() throws Exception {
-        String stores = block("README.md", 4)
+        String stores = block("README.md", 2)
                 .replace("redis://localhost", redis())
                 .replace(
                         "etcd://localhost",
                         "etcd://127.0.0.1:" + own(new EtcdServer()).port());
         // MyBackend and deleteLock are the reader's own. ProxiedStoreTest runs this sample.
-        String tck = block("README.md", 5).replaceFirst("\\{", "{ void deleteLock(String name) {}");
+        String tck = block("README.md", 3).replaceFirst("\\{", "{ void deleteLock(String name) {}");
         Files.writeString(data.resolve("Main.java"), """
                 import dev.mortise.lock.*;
                 import dev.mortise.lock.spi.*;
