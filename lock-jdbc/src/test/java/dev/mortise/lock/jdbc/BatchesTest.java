@@ -12,6 +12,7 @@ import dev.mortise.lock.jdbc.TestStore.Kind;
 import dev.mortise.lock.jdbc.internal.table.TableBackend;
 import dev.mortise.lock.spi.Claim;
 import dev.mortise.lock.spi.Grant;
+import dev.mortise.lock.spi.Holder;
 import dev.mortise.lock.spi.LockBackend;
 import java.nio.file.Path;
 import java.sql.Connection;
@@ -23,9 +24,12 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import java.util.stream.IntStream;
@@ -53,6 +57,7 @@ class BatchesTest {
 
     private final AtomicInteger statements = new AtomicInteger();
     private volatile boolean losesWrites;
+    private volatile boolean losesReads;
 
     static Stream<Kind> kinds() {
         return Kind.matching("POSTGRESQL|MARIADB|MYSQL");
@@ -75,7 +80,7 @@ class BatchesTest {
         }
         statements.incrementAndGet();
         gate.join();
-        return losesWrites && (sql.startsWith("INSERT") || sql.startsWith("UPDATE"));
+        return sql.startsWith("INSERT") || sql.startsWith("UPDATE") ? losesWrites : losesReads;
     }
 
     @AfterEach
@@ -99,6 +104,19 @@ class BatchesTest {
         claims.forEach(claim -> results.add(parked(() -> call.apply(claim))));
         gate.complete(true);
         await().atMost(Duration.ofMinutes(1)).until(() -> before.stream().allMatch(Future::isDone));
+        return results;
+    }
+
+    /** Queues the lookups behind a lone one. Their batches wait for its connection, so they need at most two. */
+    private List<Future<Optional<Holder>>> lookUpTogether(List<Claim> claims) {
+        gate = new CompletableFuture<>();
+        statements.set(0);
+        Future<?> ahead = parked(() -> client.holder("ahead"));
+        await().until(() -> statements.get() == 1);
+        List<Future<Optional<Holder>>> results = new ArrayList<>();
+        claims.forEach(claim -> results.add(parked(() -> client.holder(claim.name()))));
+        gate.complete(true);
+        await().until(ahead::isDone);
         return results;
     }
 
@@ -239,6 +257,87 @@ class BatchesTest {
         assertThat(rival.holders("n", 100)).hasSize(10);
         assertUnknown(together(claims, client::release));
         assertThat(rival.holders("n", 100)).isEmpty();
+    }
+
+    @ParameterizedTest
+    @MethodSource("kinds")
+    void lookupsShareAStatement(Kind kind) throws Exception {
+        open(kind);
+        List<Claim> claims = claims(40);
+        // Of every four names, one is held, one was released, one has expired and one is new.
+        for (int i = 0; i < 40; i += 4) {
+            claims.subList(i, i + 3).forEach(claim -> granted(rival, claim));
+            assertThat(rival.release(claims.get(i + 1))).isTrue();
+            store.expire(claims.get(i + 2).name());
+        }
+        List<Claim> twice = Stream.concat(claims.stream(), claims.stream()).toList();
+
+        List<Optional<Holder>> holders = results(lookUpTogether(twice));
+
+        assertThat(statements.get()).isLessThanOrEqualTo(3);
+        for (int i = 0; i < 80; i++) {
+            assertThat(holders.get(i).map(Holder::owner))
+                    .isEqualTo(i % 4 == 0 ? Optional.of(twice.get(i).owner()) : Optional.empty());
+        }
+        Holder alone = rival.holder(claims.getFirst().name()).orElseThrow();
+        assertThat(holders.getFirst().orElseThrow())
+                .returns(alone.token(), Holder::token)
+                .returns(alone.lease(), Holder::lease);
+    }
+
+    @ParameterizedTest
+    @MethodSource("kinds")
+    void aLookupAmongOthersSeesEachEarlierWrite(Kind kind) throws Exception {
+        open(kind);
+        AtomicBoolean done = new AtomicBoolean();
+        try (ExecutorService threads = Executors.newCachedThreadPool()) {
+            for (int i = 0; i < 4; i++) {
+                threads.execute(() -> {
+                    while (!done.get()) {
+                        client.holder("a");
+                    }
+                });
+            }
+            try {
+                for (int i = 0; i < 50; i++) {
+                    Claim claim = claim("a");
+                    granted(rival, claim);
+                    assertThat(client.holder("a").map(Holder::owner)).hasValue(claim.owner());
+                    assertThat(rival.release(claim)).isTrue();
+                    assertThat(client.holder("a")).isEmpty();
+                }
+            } finally {
+                done.set(true);
+            }
+        }
+    }
+
+    @ParameterizedTest
+    @MethodSource("kinds")
+    void aRowOfAnUnknownFormatFailsOnlyItsOwnLookup(Kind kind) throws Exception {
+        open(kind);
+        store.change("INSERT INTO mortise_lock VALUES ('future', 2, 'table', 1, NULL, 1, 1)");
+        List<Future<Optional<Holder>>> calls = lookUpTogether(List.of(claim("a"), claim("future")));
+
+        assertThat(calls.get(0).get()).isEmpty();
+        assertThatThrownBy(calls.get(1)::get).hasMessageContaining("read the holder of future: its row has format 2");
+    }
+
+    @ParameterizedTest
+    @MethodSource("kinds")
+    void aLostResponseFailsEveryLookupWithoutAnEffect(Kind kind) throws Exception {
+        open(kind);
+        losesReads = true;
+
+        for (Future<Optional<Holder>> call : lookUpTogether(claims(10))) {
+            assertThatThrownBy(call::get)
+                    .cause()
+                    .isInstanceOfSatisfying(
+                            LockStoreException.class,
+                            e -> assertThat(e.mayHaveTakenEffect()).isFalse());
+        }
+        losesReads = false;
+        assertThat(client.holder("a")).isEmpty();
     }
 
     private static <T> void assertUnknown(List<Future<T>> calls) {

@@ -25,27 +25,32 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.stream.Collectors;
 
 /**
- * Combines concurrent acquires, and concurrent releases, into one statement each. A batch decides only the ordinary
- * cases. A call runs alone if its row is locked or unusual, if its name occurs twice, or if the database rejects the
- * statement, so that it cannot delay or fail the others. Thread-safe.
+ * Combines concurrent acquires, releases and lookups into one statement each. A batch decides only the ordinary cases.
+ * A call runs alone if its row is unusual, if it writes a locked row or a name that occurs twice, or if the database
+ * rejects the statement, so that it cannot delay or fail the others. Thread-safe.
  */
 final class Batches {
     private static final String THREADS = "mortise-jdbc-batch";
 
     private record Request(Claim claim, Entry entry, boolean durable) {}
 
+    private record Lookup(String name, Call call) {}
+
     private final Dialect dialect;
     private final TableConnections connections;
     private final Combiner<Request, Attempt> acquires;
     private final Combiner<Request, Boolean> releases;
+    private final Combiner<Lookup, Optional<Row>> lookups;
 
     Batches(Dialect dialect, TableConnections connections, Duration callTimeout) {
         this.dialect = dialect;
         this.connections = connections;
         acquires = Combiner.ofAcquires(THREADS, connections.batchesAtOnce(), callTimeout, this::acquireAll);
         releases = Combiner.ofReleases(THREADS, connections.batchesAtOnce(), callTimeout, this::releaseAll);
+        lookups = new Combiner<>(THREADS, connections.batchesAtOnce(), callTimeout, this::lookUpAll);
     }
 
     Attempt acquire(Claim claim, long leaseMillis, Deadline deadline, Combiner.Alone<Attempt> alone)
@@ -56,6 +61,19 @@ final class Batches {
     boolean release(Claim claim, boolean durable, Deadline deadline, Combiner.Alone<Boolean> alone)
             throws InterruptedException {
         return call(releases, "release ", claim, 0, durable, deadline, alone);
+    }
+
+    /** Returns the row of an encoded name. A call never joins a statement in flight, so it sees each earlier write. */
+    Optional<Row> lookUp(String name, Call call) throws InterruptedException {
+        String operation = "read the holder of " + name;
+        Combiner.Alone<Optional<Row>> alone = () -> Optional.ofNullable(connections.lookUp(operation, name, call));
+        try {
+            return dialect instanceof BatchDialect
+                    ? lookups.call(new Lookup(name, call), name.length() + 16, call.deadline(), alone)
+                    : alone.run();
+        } catch (StoreFailure e) {
+            throw e.withoutEffect().toException(dialect.store(), operation);
+        }
     }
 
     private <R> R call(
@@ -97,7 +115,7 @@ final class Batches {
                                 Attempt.granted(request.claim().granted(lease, token.getValue(), granted.since())));
                     }
                 });
-        for (Map.Entry<String, Row> found : lookUp(open, call)) {
+        for (Map.Entry<String, Row> found : lookUpRefused(open, call)) {
             Request request = Objects.requireNonNull(open.get(found.getKey()));
             Row row = found.getValue();
             if (row.hasKnownFormat()
@@ -116,7 +134,8 @@ final class Batches {
      * Reads the rows of the names that the batch did not grant. If the read fails, it returns no rows, and those calls
      * run alone. Throwing would also fail the calls that the same batch has already granted.
      */
-    private List<Map.Entry<String, Row>> lookUp(Map<String, Request> refused, Call call) throws InterruptedException {
+    private List<Map.Entry<String, Row>> lookUpRefused(Map<String, Request> refused, Call call)
+            throws InterruptedException {
         try {
             return refused.isEmpty()
                     ? List.of()
@@ -140,6 +159,25 @@ final class Batches {
                 .forEach(name -> results.put(Objects.requireNonNull(open.get(name)), true));
         return requests.stream()
                 .map(each -> Optional.ofNullable(results.get(each)))
+                .toList();
+    }
+
+    private List<Optional<Optional<Row>>> lookUpAll(List<Lookup> requests, Deadline deadline)
+            throws StoreFailure, InterruptedException {
+        List<Entry> names = requests.stream()
+                .map(Lookup::name)
+                .distinct()
+                .sorted()
+                .map(name -> new Entry(name, "", 0))
+                .toList();
+        Optional<Map<String, Row>> found = send(
+                SqlEffect.NONE,
+                new Call(requests.getFirst().call().lane(), deadline),
+                (db, since) -> statements().lookUp(db, names).stream()
+                        .collect(Collectors.toMap(Map.Entry::getKey, Map.Entry::getValue)));
+        return requests.stream()
+                .map(each -> found.map(rows -> Optional.ofNullable(rows.get(each.name())))
+                        .filter(row -> row.map(Row::hasKnownFormat).orElse(true)))
                 .toList();
     }
 
@@ -177,5 +215,6 @@ final class Batches {
     void close() {
         acquires.close();
         releases.close();
+        lookups.close();
     }
 }
