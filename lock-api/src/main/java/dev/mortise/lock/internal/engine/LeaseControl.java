@@ -40,7 +40,7 @@ public interface LeaseControl {
     /** Runs this lease's release, and logs its failure instead of throwing it. */
     default void close(BooleanSupplier release) {
         try {
-            release.getAsBoolean();
+            var _ = release.getAsBoolean();
         } catch (LockStoreException e) {
             warnUnreleased(
                     "the release of '" + Claim.printable(name()) + "' with token " + token()
