@@ -39,8 +39,12 @@ final class LeaseLog {
             why = "; last error: " + describe(cause);
         } else if (loss.reason() == Loss.Reason.REVOKED) {
             why = context.isClosed() ? "" : "; the lock was broken, or the store lost its data or the session";
+        } else if (hold.endsAtLimit()) {
+            why = "";
+        } else if (hold.isRenewing()) {
+            why = "; a renewal had no response yet, so the store or the network was slow, or this process was paused";
         } else {
-            why = hold.endsAtLimit() ? "" : "; no renewal failed, so this process was probably paused";
+            why = "; no renewal failed, so this process was probably paused";
         }
         (context.isClosed() ? closed : losses).add("lost after " + heldFor(hold) + ": " + loss + why);
     }

@@ -2,7 +2,9 @@ package dev.mortise.lock.internal.engine;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
+import dev.mortise.lock.ChangedBackend;
 import dev.mortise.lock.FlakyBackend;
 import dev.mortise.lock.InMemoryBackend;
 import dev.mortise.lock.Lease;
@@ -11,10 +13,13 @@ import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.LogLines;
 import dev.mortise.lock.QuietLog;
+import dev.mortise.lock.TimeSource;
 import dev.mortise.lock.VirtualTime;
+import dev.mortise.lock.spi.LockBackend;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
@@ -67,6 +72,48 @@ class LeaseLogTest {
 
         assertThatThrownBy(lease::ensureHeld).hasNoCause();
         assertThat(log.containing("lost after")).singleElement().asString().contains("the lock was broken, or");
+    }
+
+    @Test
+    void aRenewalThatIsOnlySlowNamesTheStoreFirst() throws Exception {
+        LockBackend slow = ChangedBackend.of(store, "renew", renewal -> {
+            time.advance(Duration.ofSeconds(25));
+            return renewal;
+        });
+        Lease lease = LockClient.builder(slow).time(time).build().lock("a").acquire();
+        time.advance(Duration.ofMinutes(1));
+
+        assertThat(lease.isHeld()).isFalse();
+        assertThat(log.containing("lost after"))
+                .singleElement()
+                .asString()
+                .contains("a renewal had no response yet, so the store or the network was slow")
+                .doesNotContain("probably paused");
+    }
+
+    @Test
+    void aLeaseThatExpiresBeforeAnyRenewalIsSentBlamesAPause() throws Exception {
+        AtomicLong pausedNanos = new AtomicLong();
+        TimeSource pausing = new TimeSource() {
+            @Override
+            public long nanoTime() {
+                return time.nanoTime() + pausedNanos.get();
+            }
+
+            @Override
+            public void schedule(Duration delay, Runnable task) {
+                time.schedule(delay, task);
+            }
+        };
+        Lease lease = LockClient.builder(store).time(pausing).build().lock("a").acquire();
+        pausedNanos.set(Duration.ofMinutes(1).toNanos());
+
+        assertThat(lease.isHeld()).isFalse();
+        time.advance(Duration.ZERO);
+        await().untilAsserted(() -> assertThat(log.containing("lost after"))
+                .singleElement()
+                .asString()
+                .endsWith("no renewal failed, so this process was probably paused"));
     }
 
     @Test
