@@ -167,9 +167,11 @@ public final class ClockRules {
                         options);
                 trial.closeLater(clients[i]);
             });
-        } catch (IOException | LockStoreException e) {
-            // A shifted clock can invalidate a certificate, for example.
-            throw new Untestable("a client process did not start in that environment: " + e);
+        } catch (IOException e) {
+            // A shifted clock can invalidate a certificate or a request's signature, for example.
+            throw new Untestable("a client process did not start "
+                    + (shiftClocks ? "with its clock two hours off: " : "in another time zone and locale: ")
+                    + e.getMessage());
         }
         return clients;
     }
