@@ -147,6 +147,9 @@ class WrongBackendsTest {
     }
 
     private static RuleResult inRealTime(Wrong wrong) throws Exception {
+        if (wrong == Wrong.TIMEOUT_PER_REQUEST) {
+            return SlowResponsesTest.judgeTimeoutPerRequest();
+        }
         if (wrong.rule.scope == Rule.Scope.ROUTINE) {
             return RoutineRulesTest.judge(wrong, wrong.rule);
         }

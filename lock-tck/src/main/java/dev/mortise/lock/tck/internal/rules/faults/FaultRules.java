@@ -9,6 +9,7 @@ import dev.mortise.lock.spi.Guarantees;
 import dev.mortise.lock.spi.StoreEvent;
 import dev.mortise.lock.tck.Fault;
 import dev.mortise.lock.tck.Faults;
+import dev.mortise.lock.tck.ProxiedStore;
 import dev.mortise.lock.tck.Store;
 import dev.mortise.lock.tck.internal.model.Checker;
 import dev.mortise.lock.tck.internal.model.Checker.Verdict;
@@ -153,6 +154,18 @@ public final class FaultRules {
         if (settings.asked().contains(Rule.R6_9)) {
             testLoneClient(LoneClient.FAULTS.stream().filter(possible::contains).toList());
         }
+        if (settings.asked().contains(Rule.R6_5) && store instanceof ProxiedStore proxied) {
+            testSlowResponses(proxied);
+        }
+    }
+
+    private void testSlowResponses(ProxiedStore proxied) throws Exception {
+        String name = "slow responses";
+        progress.print("  " + name);
+        tries.merge(Rule.R6_5, 1, Integer::sum);
+        new SlowResponses(trials, proxied)
+                .test()
+                .ifPresent(seen -> addFinding(name, new Finding(Rule.R6_5, seen), new History()));
     }
 
     private void testLoneClient(List<Fault> faults) throws Exception {
