@@ -93,8 +93,10 @@ final class SlowResponses {
         trial.closeLater(store::heal);
         store.delayReplies(delay);
         List<Thread> threads = clients.entrySet().stream()
-                .map(each -> Threads.start("lock-tck-slow-response", () -> time(each.getKey(), each.getValue(), trial)
-                        .ifPresent(took -> succeeded.put(each.getKey(), took))))
+                .map(each -> Threads.start(
+                        "lock-tck-slow-response",
+                        () -> time(each.getKey(), each.getValue(), trial)
+                                .ifPresent(took -> succeeded.put(each.getKey(), took))))
                 .toList();
         Deadline end = Deadline.after(trial.settings().delays().longest());
         for (Thread thread : threads) {
@@ -105,7 +107,7 @@ final class SlowResponses {
         Duration limit = timeout.plus(timeout.dividedBy(4)).plusNanos(lag.since(began));
         Map<Call, Duration> late = new HashMap<>(succeeded);
         late.values().removeIf(took -> took.compareTo(limit) <= 0);
-        return late;
+        return Map.copyOf(late);
     }
 
     /** Returns how long the call took, or empty if it failed. */
