@@ -11,6 +11,7 @@ import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
 import dev.mortise.lock.LockStoreException;
 import dev.mortise.lock.QuietLog;
+import dev.mortise.lock.Stopwatch;
 import dev.mortise.lock.Thorough;
 import dev.mortise.lock.etcd.Clients.Via;
 import java.io.IOException;
@@ -153,6 +154,41 @@ class SlowServerTest {
         await("the slow connection is closed")
                 .until(() -> client.holder("free").isEmpty()
                         && first.balancer().openConnections() == (hasOneAddress ? 1 : 0));
+    }
+
+    /** A full semaphore is read by such a listing. One request after another would take over 8 s. */
+    @Test
+    void aListingAsksForTheLeasesOfManyClientsTogether() throws Exception {
+        for (int i = 0; i < 20; i++) {
+            var _ = clients.client(Via.URI, 30, SERVER.port()).lock("listed-" + i).acquire();
+        }
+        Link link = link();
+        LockClient client = connect(Via.URI, link);
+        link.latency().set(ofMillis(400));
+        Stopwatch watch = Stopwatch.start();
+        assertThat(client.holders("listed-", 100).values())
+                .hasSize(20)
+                .allMatch(holder -> holder.rest().isPositive());
+        watch.assertWithin(ofSeconds(1));
+    }
+
+    /** Copies over the first connection would hide the silence until the limit for a greeting, which is 7 s here. */
+    @Test
+    void afterAHiccupAClientLeavesASilentNextMember() throws Exception {
+        List<Link> members = List.of(link(), link(), link());
+        String hosts = members.stream()
+                .map(link -> "127.0.0.1:" + link.balancer().port())
+                .collect(Collectors.joining(","));
+        try (LockClient client = LockClient.connect("etcd://" + hosts + "?call-timeout=7s")) {
+            members.get(1).latency().set(ofSeconds(20));
+            members.getFirst().latency().set(ofSeconds(2));
+            assertThat(client.holder("free")).isEmpty();
+            members.getFirst().latency().set(Duration.ZERO);
+            for (int i = 0; i < 3; i++) {
+                assertThat(client.holder("free")).isEmpty();
+            }
+            assertThat(members.getLast().balancer().connections).hasValueGreaterThan(1);
+        }
     }
 
     @Test
