@@ -31,6 +31,22 @@ public interface Calls {
 
     <T> Mono<T> inTransaction(String key, Mono<T> work);
 
+    <T> Mono<T> fenced(String key, Mono<T> work);
+
+    <T> Mono<T> fencedAlone(String key, Mono<T> work);
+
+    <T> Mono<T> brief(String key, Mono<T> work);
+
+    <T> Mono<T> briefAndFenced(String key, Mono<T> work);
+
+    <T> Mono<T> readOnly(String key, Mono<T> work);
+
+    <T> Mono<T> inNewTransaction(String key, Mono<T> work);
+
+    <T> Mono<T> inReadOnlyTransaction(String key, Mono<T> work);
+
+    <T> Mono<T> inRetriedTransaction(String key, Mono<T> work);
+
     /** The tokens of the runs of a {@code @Scheduled} method. */
     List<Long> scheduledTokens();
 }

@@ -21,7 +21,7 @@ public abstract class Case {
     public final ApplicationContext context;
     public final String key;
     public final LockClient locks;
-    private final DatabaseClient database;
+    final DatabaseClient database;
 
     /** Work that waits until the case opens it. */
     public static final class Gate {
@@ -34,6 +34,10 @@ public abstract class Case {
 
         public boolean isReached() {
             return reached.isDone();
+        }
+
+        public Mono<String> reached() {
+            return Mono.fromFuture(reached, true).thenReturn("reached");
         }
 
         public void awaitWork() {
@@ -79,6 +83,19 @@ public abstract class Case {
 
     public long committed() {
         return result(count());
+    }
+
+    public Mono<Long> balance() {
+        return database.sql("SELECT balance FROM account WHERE id = :key").bind("key", key).mapValue(Long.class).one().defaultIfEmpty(0L);
+    }
+
+    /** Reads the balance, waits for the step, and writes the sum. It loses any deposit that commits in between. */
+    public Mono<Long> deposit(long amount, Mono<?> step) {
+        return balance().map(balance -> balance + amount).delayUntil(_ -> step).delayUntil(sum -> database
+                .sql("INSERT INTO account VALUES (:key, :sum) ON CONFLICT (id) DO UPDATE SET balance = excluded.balance")
+                .bind("key", key)
+                .bind("sum", sum)
+                .then());
     }
 
     public boolean isHeld() {

@@ -18,7 +18,6 @@ import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.reactive.TransactionSynchronization;
 import org.springframework.transaction.reactive.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionTemplate;
-import reactor.core.Disposable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Schedulers;
@@ -155,43 +154,6 @@ public class Cases extends Case {
         result(holder);
         assertThat(committed()).isEqualTo(1);
         assertThat(isHeld()).isFalse();
-    }
-
-    public void aCancelledWaitRunsNothingAndHoldsNothing() throws Exception {
-        try (Lease _ = hold()) {
-            assertThat(result(calls.write(key, insert()).timeout(Duration.ofMillis(100), Mono.empty()))).isNull();
-        }
-        stays(() -> committed() == 0);
-        until(() -> !isHeld());
-    }
-
-    public void cancelledWorkKeepsItsLockAndCommits() {
-        Disposable call = calls.write(key, insert().then(gate.pass()).then(insert())).subscribe();
-        gate.awaitWork();
-        call.dispose();
-        stays(this::isHeld);
-        gate.open();
-        assertThat(result(calls.plain(key, count()))).isEqualTo(2);
-    }
-
-    public void cancelledWorkInItsCallersTransactionStops() {
-        Mono<Long> work = calls.limited(key, insert().then(gate.pass()).then(insert()));
-        Disposable call = calls.inTransaction(key, work).subscribe();
-        gate.awaitWork();
-        call.dispose();
-        until(() -> locks.holders("limited:" + key, 10).isEmpty());
-        gate.open();
-        stays(() -> committed() == 0);
-    }
-
-    public void cancelledWorkWithATransactionOfItsOwnCommitsAfterTheCallersRollback() {
-        Mono<Long> work = calls.writeAlone(key, insert().then(gate.pass()).then(insert()));
-        Disposable call = calls.inTransaction(key, insert().then(work)).subscribe();
-        gate.awaitWork();
-        call.dispose();
-        stays(this::isHeld);
-        gate.open();
-        assertThat(result(calls.plain(key, count()))).isEqualTo(2);
     }
 
     public void aValueOrAnEmptyResultCountsAsDone() {

@@ -101,6 +101,60 @@ public class MonoCalls implements Calls {
         return work;
     }
 
+    @Override
+    @Locked(name = "work", key = "#key", fenced = true)
+    @Transactional
+    public <T> Mono<T> fenced(String key, Mono<T> work) {
+        return work;
+    }
+
+    @Override
+    @Locked(name = "work", key = "#key", fenced = true)
+    @Transactional(propagation = Propagation.REQUIRES_NEW)
+    public <T> Mono<T> fencedAlone(String key, Mono<T> work) {
+        return work;
+    }
+
+    @Override
+    @Locked(name = "work", key = "#key", holdAtMost = "1s")
+    @Transactional
+    public <T> Mono<T> brief(String key, Mono<T> work) {
+        return work;
+    }
+
+    @Override
+    @Locked(name = "work", key = "#key", holdAtMost = "1s", fenced = true)
+    @Transactional
+    public <T> Mono<T> briefAndFenced(String key, Mono<T> work) {
+        return work;
+    }
+
+    @Override
+    @Locked(name = "work", key = "#key")
+    @Transactional(readOnly = true)
+    public <T> Mono<T> readOnly(String key, Mono<T> work) {
+        return work;
+    }
+
+    @Override
+    @Transactional(propagation = Propagation.REQUIRES_NEW)
+    public <T> Mono<T> inNewTransaction(String key, Mono<T> work) {
+        return work;
+    }
+
+    @Override
+    @Transactional(readOnly = true)
+    public <T> Mono<T> inReadOnlyTransaction(String key, Mono<T> work) {
+        return work;
+    }
+
+    @Override
+    @Retryable(delay = 1)
+    @Transactional
+    public <T> Mono<T> inRetriedTransaction(String key, Mono<T> work) {
+        return work;
+    }
+
     @Scheduled(fixedDelay = 500)
     @Locked(name = "scheduled-mono", ifBusy = Locked.IfBusy.SKIP)
     public Mono<Void> scheduled() {

@@ -7,6 +7,7 @@ import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -73,6 +74,8 @@ public class ReactiveApplication {
 
     @RestController
     static class Requests {
+        private static final List<Class<?>> CASES = List.of(Cases.class, CommitCases.class, CancellationCases.class);
+
         private final ApplicationContext context;
         private final Bank bank;
         private final Map<String, Calls> calls;
@@ -102,8 +105,9 @@ public class ReactiveApplication {
         /** One path for each case. */
         @GetMapping("/cases")
         public String cases() {
-            return Stream.of(paths("mono", Cases.class), paths("suspend", Cases.class), paths("kotlin", KotlinCases.class))
-                    .flatMap(paths -> paths)
+            return Stream.concat(
+                            calls.keySet().stream().flatMap(kind -> CASES.stream().flatMap(cases -> paths(kind, cases))),
+                            paths("kotlin", KotlinCases.class))
                     .collect(Collectors.joining("\n"));
         }
 
@@ -112,13 +116,18 @@ public class ReactiveApplication {
                     .filter(method -> Modifier.isPublic(method.getModifiers()) && !Modifier.isStatic(method.getModifiers()))
                     .map(Method::getName)
                     .sorted()
-                    .map(name -> kind + "/" + name);
+                    .map(name -> kind + "/" + cases.getSimpleName() + "/" + name);
         }
 
-        @GetMapping("/cases/{kind}/{name}")
-        public Mono<String> run(@PathVariable String kind, @PathVariable String name) {
+        @GetMapping("/cases/{kind}/{type}/{name}")
+        public Mono<String> run(@PathVariable String kind, @PathVariable String type, @PathVariable String name) {
             String key = kind + "-" + name;
-            Object cases = kind.equals("kotlin") ? new KotlinCases(context, key) : new Cases(context, calls.get(kind), key);
+            Object cases = switch (type) {
+                case "KotlinCases" -> new KotlinCases(context, key);
+                case "CommitCases" -> new CommitCases(context, calls.get(kind), key);
+                case "CancellationCases" -> new CancellationCases(context, calls.get(kind), key);
+                default -> new Cases(context, calls.get(kind), key);
+            };
             return Mono.fromCallable(() -> {
                         try {
                             cases.getClass().getMethod(name).invoke(cases);

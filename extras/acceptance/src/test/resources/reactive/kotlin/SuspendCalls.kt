@@ -65,6 +65,36 @@ class SuspendFunctions {
     @Retryable(delay = 1)
     suspend fun <T : Any> retriedWithoutLock(work: Mono<T>): T? = work.awaitSingleOrNull()
 
+    @Locked(name = "work", key = "#key", fenced = true)
+    @Transactional
+    suspend fun <T : Any> fenced(key: String, work: Mono<T>): T? = work.awaitSingleOrNull()
+
+    @Locked(name = "work", key = "#key", fenced = true)
+    @Transactional(propagation = Propagation.REQUIRES_NEW)
+    suspend fun <T : Any> fencedAlone(key: String, work: Mono<T>): T? = work.awaitSingleOrNull()
+
+    @Locked(name = "work", key = "#key", holdAtMost = "1s")
+    @Transactional
+    suspend fun <T : Any> brief(key: String, work: Mono<T>): T? = work.awaitSingleOrNull()
+
+    @Locked(name = "work", key = "#key", holdAtMost = "1s", fenced = true)
+    @Transactional
+    suspend fun <T : Any> briefAndFenced(key: String, work: Mono<T>): T? = work.awaitSingleOrNull()
+
+    @Locked(name = "work", key = "#key")
+    @Transactional(readOnly = true)
+    suspend fun <T : Any> readOnly(key: String, work: Mono<T>): T? = work.awaitSingleOrNull()
+
+    @Transactional(propagation = Propagation.REQUIRES_NEW)
+    suspend fun <T : Any> inNewTransaction(key: String, work: Mono<T>): T? = work.awaitSingleOrNull()
+
+    @Transactional(readOnly = true)
+    suspend fun <T : Any> inReadOnlyTransaction(key: String, work: Mono<T>): T? = work.awaitSingleOrNull()
+
+    @Retryable(delay = 1)
+    @Transactional
+    suspend fun <T : Any> inRetriedTransaction(key: String, work: Mono<T>): T? = work.awaitSingleOrNull()
+
     @Scheduled(fixedDelay = 500)
     @Locked(name = "scheduled-suspend", ifBusy = Locked.IfBusy.SKIP)
     suspend fun scheduled() {
@@ -100,6 +130,22 @@ class SuspendCalls(private val functions: SuspendFunctions) : Calls {
     override fun <T : Any> inTransaction(key: String, work: Mono<T>) = mono(Unconfined) { functions.inTransaction(key, work) }
 
     override fun <T : Any> retriedWithoutLock(key: String, work: Mono<T>) = mono(Unconfined) { functions.retriedWithoutLock(work) }
+
+    override fun <T : Any> fenced(key: String, work: Mono<T>) = mono(Unconfined) { functions.fenced(key, work) }
+
+    override fun <T : Any> fencedAlone(key: String, work: Mono<T>) = mono(Unconfined) { functions.fencedAlone(key, work) }
+
+    override fun <T : Any> brief(key: String, work: Mono<T>) = mono(Unconfined) { functions.brief(key, work) }
+
+    override fun <T : Any> briefAndFenced(key: String, work: Mono<T>) = mono(Unconfined) { functions.briefAndFenced(key, work) }
+
+    override fun <T : Any> readOnly(key: String, work: Mono<T>) = mono(Unconfined) { functions.readOnly(key, work) }
+
+    override fun <T : Any> inNewTransaction(key: String, work: Mono<T>) = mono(Unconfined) { functions.inNewTransaction(key, work) }
+
+    override fun <T : Any> inReadOnlyTransaction(key: String, work: Mono<T>) = mono(Unconfined) { functions.inReadOnlyTransaction(key, work) }
+
+    override fun <T : Any> inRetriedTransaction(key: String, work: Mono<T>) = mono(Unconfined) { functions.inRetriedTransaction(key, work) }
 
     override fun scheduledTokens() = functions.tokens.toList()
 }

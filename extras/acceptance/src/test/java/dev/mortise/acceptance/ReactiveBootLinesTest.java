@@ -1,17 +1,28 @@
 package dev.mortise.acceptance;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.DynamicTest.dynamicTest;
 
+import dev.mortise.lock.LockClient;
 import dev.mortise.lock.Thorough;
+import dev.mortise.lock.jdbc.JdbcFence;
 import dev.mortise.lock.jdbc.PostgresServer;
 import java.io.IOException;
+import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.DriverManager;
+import java.sql.Statement;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.DynamicTest;
@@ -39,15 +50,16 @@ import org.junit.jupiter.params.provider.ValueSource;
 @FieldSource("LINES")
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
 class ReactiveBootLinesTest {
-    record Line(String boot, boolean isAot) {}
+    /** {@code propagation} is the value of {@code spring.reactor.context-propagation}. */
+    record Line(String boot, boolean isAot, String propagation) {}
 
     static final List<Line> LINES = List.of(
-            new Line(OutsideBuild.BOOT, false),
-            new Line(OutsideBuild.BOOT, true),
-            new Line(System.getProperty("mortise.oldest-boot-version"), false));
+            new Line(OutsideBuild.BOOT, false, "limited"),
+            new Line(OutsideBuild.BOOT, true, "auto"),
+            new Line(System.getProperty("mortise.oldest-boot-version"), false, "auto"));
 
-    private static final Path SOURCES = Path.of("src/test/resources/reactive");
     private static final List<String> KINDS = List.of("mono", "suspend");
+    private static final Duration PATIENCE = Duration.ofSeconds(20);
 
     /** By the release of Boot. A jar uses its AOT classes only on request. */
     private static final Map<String, Path> jars = new HashMap<>();
@@ -62,24 +74,29 @@ class ReactiveBootLinesTest {
     private Line line;
 
     private static Path build(String boot) throws Exception {
-        Map<String, String> files = new HashMap<>();
-        try (Stream<Path> all = Files.walk(SOURCES)) {
-            for (Path file : all.filter(Files::isRegularFile).toList()) {
-                files.put(SOURCES.relativize(file).toString(), Files.readString(file));
-            }
-        }
-        files.put("kotlin/Async.kt", sample("async", "guides/async.md"));
+        Map<String, String> files = OutsideBuild.sources("reactive");
+        files.put("kotlin/Async.kt", sample("async", "guides/async.md", "fun <T>"));
+        files.put(
+                "kotlin/Checkout.kt",
+                sample(
+                        "checkout",
+                        "spring/reactive.md",
+                        "class Checkout",
+                        "java.time.Duration",
+                        "kotlinx.coroutines.*",
+                        "org.springframework.stereotype.Service"));
         files.put(
                 "kotlin/Reactive.kt",
                 sample(
                         "reactive",
                         "spring/reactive.md",
+                        "fun <T>",
                         "kotlinx.coroutines.future.*",
                         "kotlinx.coroutines.reactor.ReactorContext",
                         "kotlinx.coroutines.supervisorScope",
                         "org.springframework.transaction.reactive.TransactionContext"));
         return new OutsideBuild(Files.createTempDirectory(folder, "build"))
-                .fatJar(
+                .reactiveJar(
                         boot,
                         files,
                         List.of(
@@ -87,24 +104,24 @@ class ReactiveBootLinesTest {
                                 "org.springframework.boot:spring-boot-starter-cache",
                                 "org.springframework:spring-jdbc",
                                 "org.postgresql:r2dbc-postgresql",
-                                "org.jetbrains.kotlin:kotlin-reflect",
-                                "org.jetbrains.kotlinx:kotlinx-coroutines-reactor",
+                                "io.micrometer:context-propagation",
                                 "org.assertj:assertj-core",
-                                "org.awaitility:awaitility"),
-                        "-Dweb=webflux",
-                        "-Dkotlin.compiler.daemon=false",
-                        "-Dkotlin.version=" + System.getProperty("mortise.kotlin-version"),
-                        boot.equals(OutsideBuild.BOOT) ? "-Pkotlin,aot" : "-Pkotlin");
+                                "org.awaitility:awaitility"));
     }
 
-    /** The page's block of Kotlin, as a file. */
-    private static String sample(String name, String page, String... imports) throws IOException {
+    /** The page's block of Kotlin that contains the text, as a file. */
+    private static String sample(String name, String page, String text, String... imports) throws IOException {
         StringBuilder file = new StringBuilder("package org.example." + name + "\nimport dev.mortise.lock.*\n");
         Stream.of(imports).forEach(each -> file.append("import ").append(each).append('\n'));
         return file
-                + Files.readString(PrivateMaven.ROOT.resolve("docs").resolve(page))
-                        .split("```kotlin\n", 2)[1]
-                        .split("```", 2)[0];
+                + Pattern.compile("```kotlin\n(.*?)```", Pattern.DOTALL)
+                        .matcher(Files.readString(
+                                PrivateMaven.ROOT.resolve("docs").resolve(page)))
+                        .results()
+                        .map(block -> block.group(1))
+                        .filter(code -> code.contains(text))
+                        .findFirst()
+                        .orElseThrow();
     }
 
     @BeforeParameterizedClassInvocation
@@ -117,12 +134,14 @@ class ReactiveBootLinesTest {
         }
         postgres.sql(
                 "CREATE TABLE entry (name text)",
+                "CREATE TABLE orders (id text PRIMARY KEY, seat text, reservation text, state text)",
                 "CREATE TABLE account (id text PRIMARY KEY, balance bigint NOT NULL)",
                 "INSERT INTO account VALUES ('mono', 0), ('suspend', 0), ('client', 0)");
         application.start(
                 jars.get(line.boot()),
                 "--spring.r2dbc.url=" + postgres.url().replace("jdbc:", "r2dbc:"),
                 "--spring.r2dbc.username=test",
+                "--spring.reactor.context-propagation=" + line.propagation(),
                 "--mortise.uri=" + postgres.url() + "?user=test",
                 "--mortise.options.lease=5s");
     }
@@ -171,6 +190,128 @@ class ReactiveBootLinesTest {
                         IntStream.rangeClosed(1, 200).mapToObj(String::valueOf).toList());
         assertThat(postgres.text("SELECT balance FROM account WHERE id = '" + kind + "'"))
                 .isEqualTo("200");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"mono?tenant=", "suspend?tenant=", "blocking?own="})
+    void automaticPropagationCarriesATenantIntoTheKeyAndTheMethod(String path) {
+        List<String> tenants = IntStream.range(0, 40).mapToObj(i -> "t" + i % 4).toList();
+        List<CompletableFuture<String>> responses = tenants.stream()
+                .map(tenant -> application.send("/tenant/" + path + tenant))
+                .toList();
+
+        for (int i = 0; i < tenants.size(); i++) {
+            if (line.propagation().equals("auto")) {
+                assertThat(responses.get(i).join()).isEqualTo("tenant:%1$s %1$s %1$s".formatted(tenants.get(i)));
+            } else {
+                assertThat(responses.get(i).join()).endsWith(" none none");
+            }
+        }
+        assertThat(get("/tenant/mono")).isEqualTo("tenant:none none none");
+    }
+
+    private static String stateOf(String order) {
+        return postgres.text("SELECT state FROM orders WHERE id = '" + order + "'");
+    }
+
+    @ParameterizedTest
+    @FieldSource("KINDS")
+    void aSeatIsReservedInOneRequestAndSoldInAnother(String kind) {
+        String reserve = "/reserve/" + kind + "/" + kind + "-A1/";
+        String order = kind + "-first";
+        get("/gates/open/" + order);
+
+        assertThat(get(reserve + order)).isEqualTo("true");
+        assertThat(get(reserve + kind + "-second")).isEqualTo("false");
+        assertThat(get("/sell/" + kind + "/" + order)).isEqualTo("DONE");
+
+        assertThat(stateOf(order)).isEqualTo("paid");
+        assertThat(get("/sell/" + kind + "/" + order)).isEqualTo("ENDED");
+        assertThat(get(reserve + kind + "-third")).isEqualTo("false");
+    }
+
+    @ParameterizedTest
+    @FieldSource("KINDS")
+    void aFailedSaleLeavesItsReservation(String kind) {
+        String reserve = "/reserve/" + kind + "/" + kind + "-A2/";
+        String order = kind + "-declined";
+        assertThat(get(reserve + order)).isEqualTo("true");
+
+        assertThat(get("/sell/" + kind + "/" + order)).isEqualTo("declined");
+
+        assertThat(get(reserve + kind + "-next")).isEqualTo("false");
+    }
+
+    @ParameterizedTest
+    @FieldSource("KINDS")
+    void aSaleEndsAlthoughItsCustomerHangsUpAfterTheCharge(String kind) throws IOException {
+        String sell = "/sell/" + kind + "/";
+        String order = kind + "-impatient";
+        assertThat(get("/reserve/" + kind + "/" + kind + "-A3/" + order)).isEqualTo("true");
+
+        try (Socket _ = application.begin(sell + order)) {
+            get("/gates/await/" + order);
+            assertThat(stateOf(order)).isEqualTo("charged");
+        }
+
+        await().atMost(PATIENCE).until(() -> stateOf(order).equals("paid"));
+        await().atMost(PATIENCE).until(() -> get(sell + order).equals("ENDED"));
+    }
+
+    /** This process is the next holder, which blocks, and deposits 10. */
+    private static long deposit(LockClient locks, String id) throws Exception {
+        return locks.lock("work:" + id).call(lease -> {
+            try (Connection database = DriverManager.getConnection(postgres.url() + "?user=test");
+                    Statement statement = database.createStatement()) {
+                database.setAutoCommit(false);
+                new JdbcFence().check(database, lease.name(), lease.token());
+                long sum = balanceOf(id) + 10;
+                statement.execute("UPDATE account SET balance = " + sum + " WHERE id = '" + id + "'");
+                database.commit();
+                return sum;
+            }
+        });
+    }
+
+    private static long balanceOf(String id) {
+        return Long.parseLong(postgres.text("SELECT balance FROM account WHERE id = '" + id + "'"));
+    }
+
+    /** The pause comes between a deposit's read and its write, or for {@code committing} after the last check of its lease. */
+    @Test
+    @Timeout(120)
+    void aPausedProcessErasesNoDepositOfTheNextHolder() {
+        Map<String, CompletableFuture<String>> paused = new HashMap<>();
+        for (String kind : KINDS) {
+            for (String id : List.of(kind + "-callee", kind + "-fenced", kind + "-committing")) {
+                postgres.sql("INSERT INTO account VALUES ('" + id + "', 0)");
+                paused.put(id, application.send("/gated/" + id));
+                get("/gates/await/" + id);
+            }
+        }
+        try (LockClient locks = LockClient.connect(postgres.url() + "?user=test");
+                ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor()) {
+            application.signal("STOP");
+            try {
+                paused.keySet().forEach(id -> {
+                    var _ = threads.submit(() -> deposit(locks, id));
+                });
+                await().until(() -> KINDS.stream().allMatch(kind -> balanceOf(kind + "-callee") == 10));
+                // The other four wait at the fence.
+                await().until(() -> postgres.text(
+                                "SELECT count(*) FROM pg_locks WHERE locktype = 'transactionid' AND NOT granted")
+                        .equals("4"));
+            } finally {
+                application.signal("CONT");
+                paused.keySet().forEach(id -> get("/gates/open/" + id));
+            }
+        }
+
+        paused.forEach((id, response) -> {
+            boolean hasCommitted = id.endsWith("committing");
+            assertThat(response.join()).as(id).isEqualTo(hasCommitted ? "1" : "LeaseLostException");
+            assertThat(balanceOf(id)).as(id).isEqualTo(hasCommitted ? 11 : 10);
+        });
     }
 
     @Test

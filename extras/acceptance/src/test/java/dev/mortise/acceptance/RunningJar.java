@@ -3,10 +3,14 @@ package dev.mortise.acceptance;
 import dev.mortise.lock.ChildJvm;
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.tck.testing.ServerProcess;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.Socket;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -46,6 +50,18 @@ final class RunningJar implements AutoCloseable {
                 .timeout(Duration.ofSeconds(90))
                 .build();
         return HTTP.sendAsync(request, HttpResponse.BodyHandlers.ofString()).thenApply(HttpResponse::body);
+    }
+
+    /** Sends a GET, and does not read the response. Closing the result hangs up. */
+    Socket begin(String path) throws IOException {
+        Socket socket = new Socket(InetAddress.getLoopbackAddress(), port);
+        socket.getOutputStream()
+                .write(("GET " + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n").getBytes(StandardCharsets.US_ASCII));
+        return socket;
+    }
+
+    void signal(String name) {
+        process.signal(name);
     }
 
     String log() {
