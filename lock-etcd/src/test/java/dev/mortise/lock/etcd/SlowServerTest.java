@@ -160,7 +160,9 @@ class SlowServerTest {
     @Test
     void aListingAsksForTheLeasesOfManyClientsTogether() throws Exception {
         for (int i = 0; i < 20; i++) {
-            var _ = clients.client(Via.URI, 30, SERVER.port()).lock("listed-" + i).acquire();
+            var _ = clients.client(Via.URI, 30, SERVER.port())
+                    .lock("listed-" + i)
+                    .acquire();
         }
         Link link = link();
         LockClient client = connect(Via.URI, link);

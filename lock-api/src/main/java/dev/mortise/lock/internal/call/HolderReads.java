@@ -49,7 +49,8 @@ public final class HolderReads {
         Map<String, CompletableFuture<Optional<Holder>>> results = new HashMap<>();
         for (String name : names) {
             // The caller needs the first result first, so it makes that read itself.
-            Executor offered = task -> requests.put(name, OfferedTask.offer(requests.isEmpty() ? _ -> {} : helpers, task));
+            Executor offered =
+                    task -> requests.put(name, OfferedTask.offer(requests.isEmpty() ? _ -> {} : helpers, task));
             results.put(name, CompletableFuture.supplyAsync(() -> holder.apply(name), offered));
         }
         return name -> {
