@@ -88,7 +88,7 @@ final class Libraries {
                     }
                 }
 
-                /** A renewal is due after a third of the lease, and the holder's deadline is 1 % before its end. */
+                // A renewal is due after a third of the lease, and the holder's deadline is 1 % before its end.
                 @Override
                 public Duration untilRenewal() {
                     Duration whole = client.lease();
