@@ -116,8 +116,15 @@ final class MarkResets {
         /** It resets only a mark that it sees, because a blind reset could erase that of a run that is just beginning. */
         private boolean tryReset() {
             try {
-                remains = marks.mark().filter(this::isOwn).isPresent();
+                // A mark in the past keeps nobody out, so a run could begin between this read and the reset.
+                remains = marks.mark()
+                        .filter(Instant.now()::isBefore)
+                        .filter(this::isOwn)
+                        .isPresent();
                 if (remains) {
+                    if (runs.getLast().hasSuccessor()) {
+                        return false;
+                    }
                     resetSeenMark();
                     return true;
                 }

@@ -170,6 +170,21 @@ class MarkResetsTest {
         later.unlock();
     }
 
+    /** The store shows only the largest mark, and a reset would erase both. */
+    @Test
+    void aMarkThatHidesALaterRunsIsResetOnlyAfterThatRun() {
+        Instant first = run("task");
+        isAway = false;
+        SimpleLock later = new MortiseLockProvider(other)
+                .lock(new LockConfiguration(Instant.now(), "task", Duration.ofMinutes(10), ZERO))
+                .orElseThrow();
+        bringBack("task", first);
+        var _ = timeOfRetries(2);
+        assertThat(markOf("task")).hasValue(first);
+        later.unlock();
+        await().until(() -> markOf("task").isEmpty());
+    }
+
     /** Otherwise the retry would go on to erase the mark of the run that the firing has begun. */
     @Test
     void aFiringWaitsForARetryThatHasSeenItsMark() {
