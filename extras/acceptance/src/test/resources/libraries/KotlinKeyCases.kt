@@ -189,8 +189,8 @@ class KotlinKeyCases {
             Cases.withMortise().withUserConfiguration(bean.java).run {
                 assertThat(it.startupFailure)
                     .describedAs(bean.simpleName)
-                    .hasMessageContainingAll("${bean.simpleName}.work", "text of a boxed", ".toString(), which keeps it")
-                    .hasMessageMatching("(?s).*(Sku.* \\.value|Label.* \\.value|Id.* \\.number) to that part.*")
+                    .hasMessageContainingAll("${bean.simpleName}.work", "text of a boxed", ".toString(), which keeps the name")
+                    .hasMessageMatching("(?s).*(Sku.* \\.value|Label.* \\.value|Id.* \\.number), which changes.*")
             }
         }
     }

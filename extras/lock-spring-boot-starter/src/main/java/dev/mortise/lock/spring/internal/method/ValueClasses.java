@@ -12,6 +12,7 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.springframework.core.KotlinDetector;
 import org.springframework.util.ClassUtils;
+import org.springframework.util.StringUtils;
 
 /**
  * Kotlin passes a value class as its bare value, but boxes it in a collection, or if it is nullable around a number. The text
@@ -29,11 +30,13 @@ final class ValueClasses {
             String property = Arrays.stream(type.getDeclaredFields())
                     .filter(field -> !Modifier.isStatic(field.getModifiers()))
                     .map(Field::getName)
+                    .filter(name -> ClassUtils.hasMethod(type, "get" + StringUtils.capitalize(name)))
+                    .map(name -> "." + name + ", which changes the lock's name, or ")
                     .findFirst()
-                    .orElse("value");
+                    .orElse("");
             throw new IllegalArgumentException("key uses the text of a boxed " + type.getName() + ", which differs from"
-                    + " the bare value that Kotlin passes elsewhere, so one item would have two locks; append ."
-                    + property + " to that part, which changes the lock's name, or .toString(), which keeps it");
+                    + " the bare value that Kotlin passes elsewhere, so one item would have two locks; to that part, append "
+                    + property + ".toString(), which keeps the name");
         }
     }
 
