@@ -23,7 +23,9 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterEach;
@@ -172,6 +174,12 @@ class SlowServerTest {
                 .hasSize(20)
                 .allMatch(holder -> holder.rest().isPositive());
         watch.assertWithin(ofSeconds(1));
+
+        // The connection falls silent after the keys were read, so each request for a lease is resent.
+        link.balancer().latency = () -> ofMillis(200);
+        CompletableFuture.delayedExecutor(200, TimeUnit.MILLISECONDS)
+                .execute(() -> link.latency().set(ofSeconds(20)));
+        assertThat(client.holders("listed-", 100)).hasSize(20);
     }
 
     /** Copies over the first connection would hide the silence until the limit for a greeting, which is 7 s here. */
