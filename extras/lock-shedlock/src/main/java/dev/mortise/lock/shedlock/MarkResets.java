@@ -13,6 +13,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import net.javacrumbs.shedlock.core.ClockProvider;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -42,10 +43,14 @@ final class MarkResets {
         } while (!isAdded);
     }
 
-    /** Lets a firing go ahead of the other tasks' retries. Returns whether the mark was that of an ended run. */
-    boolean retryNow(String name, Instant mark) {
+    /**
+     * Lets a firing go ahead of the other tasks' retries. Returns whether the mark was that of an ended run.
+     *
+     * @param hasLease whether the firing holds the task's lease, so that no later run does
+     */
+    boolean retryNow(String name, Instant mark, boolean hasLease) {
         Task task = tasks.get(name);
-        return task != null && task.retryIfOwn(mark);
+        return task != null && task.retryIfOwn(mark, hasLease);
     }
 
     /** The ended runs of one name, which share each read. Its monitor keeps a slow reset from following a successful one. */
@@ -76,20 +81,20 @@ final class MarkResets {
             runs.add(run);
             remains |= run.wasSet();
             pauseMillis = RETRY_MILLIS;
-            attempt();
+            attempt(/* hasLease= */ false);
             return true;
         }
 
-        synchronized boolean retryIfOwn(Instant mark) {
+        synchronized boolean retryIfOwn(Instant mark, boolean hasLease) {
             boolean isOwn = isOwn(mark);
             if (isOwn) {
-                attempt();
+                attempt(hasLease);
             }
             return isOwn;
         }
 
         private void retry() {
-            if (!attempt()) {
+            if (!attempt(/* hasLease= */ false)) {
                 try {
                     Thread.sleep(PACE);
                 } catch (InterruptedException e) {
@@ -99,12 +104,12 @@ final class MarkResets {
         }
 
         /** Returns whether the task is settled, and otherwise schedules its only retry. */
-        private synchronized boolean attempt() {
+        private synchronized boolean attempt(boolean hasLease) {
             if (next != null) {
                 next.cancel(false);
             }
             runs.removeIf(RunningMark::hasExpired);
-            isSettled = isSettled || runs.isEmpty() || tryReset();
+            isSettled = isSettled || runs.isEmpty() || tryReset(hasLease);
             if (isSettled) {
                 tasks.remove(name, this);
             } else {
@@ -114,15 +119,15 @@ final class MarkResets {
         }
 
         /** It resets only a mark that it sees, because a blind reset could erase that of a run that is just beginning. */
-        private boolean tryReset() {
+        private boolean tryReset(boolean hasLease) {
             try {
                 // A mark in the past keeps nobody out, so a run could begin between this read and the reset.
                 remains = marks.mark()
-                        .filter(Instant.now()::isBefore)
+                        .filter(ClockProvider.now()::isBefore)
                         .filter(this::isOwn)
                         .isPresent();
                 if (remains) {
-                    if (runs.getLast().hasSuccessor()) {
+                    if (!hasLease && runs.getLast().hasSuccessor()) {
                         return false;
                     }
                     resetSeenMark();
@@ -138,7 +143,7 @@ final class MarkResets {
                 LOG.log(
                         remains ? Level.WARNING : Level.DEBUG,
                         "a ShedLock task " + (remains ? "stays" : "can stay")
-                                + " locked until its lockAtMostFor, by the" + " mark of " + marks + ": "
+                                + " locked until its lockAtMostFor, by the mark of " + marks + ": "
                                 + e.getMessage());
                 return true;
             }

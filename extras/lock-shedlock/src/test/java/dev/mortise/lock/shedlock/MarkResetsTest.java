@@ -41,6 +41,7 @@ class MarkResetsTest {
     private volatile boolean isAway = true;
     private volatile boolean refusesResets;
     private volatile Runnable onRetry = () -> {};
+    private volatile Runnable onAcquire = () -> {};
 
     @AutoClose
     private final LockClient client = LockClient.builder(withAbsentServer()).build();
@@ -61,6 +62,9 @@ class MarkResetsTest {
                     if (isMark && Thread.currentThread().getName().startsWith("mortise-shedlock-reset")) {
                         retryNanos.add(System.nanoTime());
                         onRetry.run();
+                    }
+                    if (method.getName().equals("acquire")) {
+                        onAcquire.run();
                     }
                     if (isReset && refusesResets) {
                         throw LockStoreException.transientFailure("memory", "no connection", "repeat", false, null);
@@ -183,6 +187,19 @@ class MarkResetsTest {
         assertThat(markOf("task")).hasValue(first);
         later.unlock();
         await().until(() -> markOf("task").isEmpty());
+    }
+
+    @Test
+    void aFiringRunsIfTheMarkComesBackWhileItTakesItsLease() {
+        onRetry = () -> {
+            throw LockStoreException.transientFailure("memory", "no connection", "repeat", false, null);
+        };
+        Instant mark = run("task");
+        isAway = false;
+        onAcquire = () -> bringBack("task", mark);
+        SimpleLock running = lock("task", ofHours(2)).orElseThrow();
+        assertThat(markOf("task").orElseThrow()).isAfter(mark);
+        running.unlock();
     }
 
     /** Otherwise the retry would go on to erase the mark of the run that the firing has begun. */
