@@ -25,7 +25,9 @@ public record Ticket(String name, String owner, long token, Duration lease) {
     /** More than the longest name and owner need. */
     private static final int LONGEST = 1024;
 
-    public static Ticket parse(String text) {
+    /** Ignores white space around the text, such as a file's last line break. */
+    public static Ticket parse(String given) {
+        String text = given.strip();
         if (!Inputs.limited("ticket", text, LONGEST).startsWith(VERSION)) {
             throw new IllegalArgumentException("ticket is of an unknown version; expected the prefix " + VERSION);
         }

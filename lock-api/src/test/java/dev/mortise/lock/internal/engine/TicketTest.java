@@ -116,7 +116,14 @@ class TicketTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"A", "AA", "AAAA", "=", "==", " ", "\n", "&x=y", "."})
+    @ValueSource(strings = {"\n", "\r\n", " ", "\t"})
+    void whiteSpaceAroundATicketIsIgnored(String space) {
+        assertThat(Ticket.parse(TICKET + space)).isEqualTo(TICKET);
+        assertThat(Ticket.parse(space + TICKET)).isEqualTo(TICKET);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"A", "AA", "AAAA", "=", "==", " A", "\nA", "&x=y", "."})
     void ticketWithTrailingTextIsRejected(String more) {
         assertThatThrownBy(() -> Ticket.parse(TICKET + more))
                 .isInstanceOf(IllegalArgumentException.class)
@@ -124,7 +131,7 @@ class TicketTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"", "m", "m1", "m2.", "m0.", "M1.", " m1.", "redis://host", "n1.AAAA"})
+    @ValueSource(strings = {"", "m", "m1", "m2.", "m0.", "M1.", "xm1.", "redis://host", "n1.AAAA"})
     void ticketOfAnotherVersionNamesTheSupportedOne(String start) {
         assertThatThrownBy(() -> Ticket.parse(start + TICKET.toString().substring(3)))
                 .isInstanceOf(IllegalArgumentException.class)
