@@ -5,10 +5,13 @@ import static dev.mortise.lock.spring.Calls.Lock.PLAIN;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.Reservation;
 import dev.mortise.lock.ThreadLock;
 import dev.mortise.lock.spring.internal.MisuseException;
 import dev.mortise.lock.spring.jpa.Account;
+import java.time.Duration;
 import java.util.concurrent.Executors;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -95,5 +98,45 @@ class DirectDepositTest extends JpaApplications {
             deposit();
         }));
         assertThat(balance()).isEqualTo(Deposits.COUNT);
+    }
+
+    @Test
+    void anAdoptionInsideTheTransactionIsRefusedAndTheTicketServesOneAroundIt() throws Exception {
+        String ticket = locks.lock("account").acquire().detach();
+        assertThatThrownBy(() -> inTransaction(() -> {
+                    try (Lease lease = locks.lock("account").adopt(ticket).orElseThrow()) {
+                        deposit();
+                    }
+                }))
+                .isInstanceOf(MisuseException.class);
+        assertThat(balance()).isZero();
+
+        String next = NONE.call(
+                calls,
+                "a",
+                () -> locks.ignoringTransaction()
+                        .lock("account")
+                        .adopt(ticket)
+                        .orElseThrow()
+                        .detach());
+        try (Lease lease = locks.lock("account").adopt(next).orElseThrow()) {
+            inTransaction(this::deposit);
+        }
+        assertThat(balance()).isOne();
+    }
+
+    @Test
+    void aSaleInsideTheTransactionIsRefusedAndTheReservationServesOneAroundIt() throws Exception {
+        Duration hour = Duration.ofHours(1);
+        Reservation seat =
+                NONE.call(calls, "a", () -> locks.lock("seat").tryReserve(hour).orElseThrow());
+        assertThatThrownBy(() -> NONE.call(calls, "a", () -> seat.complete(_ -> deposit())))
+                .isInstanceOf(MisuseException.class)
+                .hasMessageContaining("in the body of complete");
+        assertThat(balance()).isZero();
+
+        assertThat(NONE.call(calls, "a", () -> seat.extend(hour))).isEqualTo(Reservation.Result.DONE);
+        assertThat(seat.complete(_ -> inTransaction(this::deposit))).isEqualTo(Reservation.Result.DONE);
+        assertThat(balance()).isOne();
     }
 }
