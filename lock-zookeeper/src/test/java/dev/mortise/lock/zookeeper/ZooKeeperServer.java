@@ -2,6 +2,7 @@ package dev.mortise.lock.zookeeper;
 
 import dev.mortise.lock.Ports;
 import dev.mortise.lock.tck.testing.ServerProcess;
+import java.io.File;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.InetAddress;
@@ -32,6 +33,9 @@ public final class ZooKeeperServer implements AutoCloseable {
     private final boolean alone;
     private int port;
 
+    /** A folder with the jars of another release, or null. */
+    private Path release;
+
     /**
      * Starts a standalone server.
      *
@@ -46,6 +50,14 @@ public final class ZooKeeperServer implements AutoCloseable {
     ZooKeeperServer(Map<String, String> environment, String... settings) {
         this(true, Ports.free(), List.of(settings), environment);
         start();
+    }
+
+    /** Starts a standalone server from the jars in this folder. */
+    static ZooKeeperServer ofRelease(Path jars) {
+        ZooKeeperServer server = new ZooKeeperServer(true, Ports.free(), List.of(), Map.of());
+        server.release = jars;
+        server.start();
+        return server;
     }
 
     /** Creates a member of an ensemble without starting it. */
@@ -130,6 +142,14 @@ public final class ZooKeeperServer implements AutoCloseable {
         command.add("org.apache.zookeeper.server.quorum.QuorumPeerMain");
         command.add(file.toString());
         ProcessBuilder builder = ServerProcess.java(command);
+        if (release != null) {
+            int classPath = builder.command().indexOf("-cp") + 1;
+            builder.command()
+                    .set(
+                            classPath,
+                            release.toAbsolutePath() + "/*" + File.pathSeparator
+                                    + builder.command().get(classPath));
+        }
         builder.environment().putAll(environment);
         return builder;
     }
