@@ -1,0 +1,45 @@
+package dev.mortise.lock.spring.internal.reactive;
+
+import dev.mortise.lock.jdbc.internal.sql.FencePruning;
+import io.r2dbc.spi.Row;
+import io.r2dbc.spi.RowMetadata;
+import java.util.List;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+import org.springframework.r2dbc.core.DatabaseClient;
+
+/** Runs JDBC's form of a statement over R2DBC on PostgreSQL, outside any transaction. It blocks. */
+record R2dbcStatements(DatabaseClient database, Runnable beforeStatement) implements FencePruning.Database {
+    @Override
+    public List<@Nullable String[]> query(String sql, Object... parameters) {
+        return Objects.requireNonNull(statement(sql, parameters)
+                .map(R2dbcStatements::texts)
+                .all()
+                .collectList()
+                .block(FencePruning.TIMEOUT));
+    }
+
+    @Override
+    public long update(String sql, Object... parameters) {
+        return Objects.requireNonNull(
+                statement(sql, parameters).fetch().rowsUpdated().block(FencePruning.TIMEOUT));
+    }
+
+    private DatabaseClient.GenericExecuteSpec statement(String sql, Object[] parameters) {
+        beforeStatement.run();
+        String numbered = sql;
+        for (int i = 1; i <= parameters.length; i++) {
+            numbered = numbered.replaceFirst("\\?", "\\$" + i);
+        }
+        return database.sql(numbered).bindValues(List.of(parameters));
+    }
+
+    private static @Nullable String[] texts(Row row, RowMetadata columns) {
+        @Nullable
+        String[] texts = new @Nullable String[columns.getColumnMetadatas().size()];
+        for (int i = 0; i < texts.length; i++) {
+            texts[i] = Objects.toString(row.get(i), null);
+        }
+        return texts;
+    }
+}

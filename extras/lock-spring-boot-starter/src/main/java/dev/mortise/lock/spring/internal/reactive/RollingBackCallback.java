@@ -1,0 +1,65 @@
+package dev.mortise.lock.spring.internal.reactive;
+
+import java.util.List;
+import java.util.Objects;
+import java.util.Set;
+import org.springframework.core.Ordered;
+import org.springframework.core.annotation.OrderUtils;
+import org.springframework.transaction.TransactionException;
+import org.springframework.transaction.reactive.TransactionContext;
+import org.springframework.transaction.reactive.TransactionSynchronization;
+import reactor.core.publisher.Mono;
+
+/**
+ * Makes each failure of a callback before the commit roll back. Spring omits the rollback after a checked exception or a
+ * {@link TransactionException}, and its clean-up then commits the work.
+ */
+record RollingBackCallback(TransactionSynchronization callback) implements TransactionSynchronization, Ordered {
+    static void wrapAllIn(TransactionContext transaction) {
+        Set<TransactionSynchronization> callbacks = Objects.requireNonNull(transaction.getSynchronizations());
+        synchronized (callbacks) {
+            List<RollingBackCallback> wrapped =
+                    callbacks.stream().map(RollingBackCallback::new).toList();
+            callbacks.clear();
+            callbacks.addAll(wrapped);
+        }
+    }
+
+    @Override
+    public Mono<Void> beforeCommit(boolean readOnly) {
+        return Mono.defer(() -> callback.beforeCommit(readOnly))
+                .onErrorMap(e -> e instanceof TransactionException || !(e instanceof RuntimeException), RollBack::new);
+    }
+
+    @Override
+    public int getOrder() {
+        return callback instanceof Ordered ordered
+                ? ordered.getOrder()
+                : OrderUtils.getOrder(callback.getClass(), LOWEST_PRECEDENCE);
+    }
+
+    @Override
+    public Mono<Void> suspend() {
+        return callback.suspend();
+    }
+
+    @Override
+    public Mono<Void> resume() {
+        return callback.resume();
+    }
+
+    @Override
+    public Mono<Void> beforeCompletion() {
+        return callback.beforeCompletion();
+    }
+
+    @Override
+    public Mono<Void> afterCommit() {
+        return callback.afterCommit();
+    }
+
+    @Override
+    public Mono<Void> afterCompletion(int status) {
+        return callback.afterCompletion(status);
+    }
+}
