@@ -42,13 +42,13 @@ public final class TokenEpochs {
             return "the locks have moved to another store, whose clients set token-epoch=" + epoch
                     + ": this lease is from an earlier store, or its client lacks that option";
         }
-        String remedy =
-                "stop the old clients, and set token-epoch=" + (epoch + 1) + " in the new ones (docs/operation.md)";
         // One store's tokens do not grow a thousandfold while a holder is late.
         return withoutEpoch(newest) / 1000 > withoutEpoch(token)
-                ? "the two are so far apart that the locks have probably moved to another store, or the store lost its data; if so, "
-                        + remedy
-                : "another owner has since acquired the lock. If new leases fail too, the locks have moved to"
-                        + " another store, or the store lost its data: " + remedy;
+                ? "the two are so far apart that the locks have probably moved to another store, or the store lost its data;"
+                        + " if so, stop the old clients, and set token-epoch=" + (epoch + 1)
+                        + " in the new ones (docs/operation.md)"
+                : "another owner has since acquired the lock, as after a long pause of this process. The fence has kept this"
+                        + " late work out, and nothing needs repair. Only if new leases fail too, see Changing stores in"
+                        + " docs/operation.md";
     }
 }
