@@ -5,13 +5,17 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.gson.JsonParser;
 import dev.mortise.lock.Lease;
 import dev.mortise.lock.LockClient;
+import dev.mortise.lock.Outcome;
 import dev.mortise.lock.Thorough;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.PreparedStatement;
+import java.sql.Statement;
 import java.time.Duration;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.List;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -77,6 +81,32 @@ class ListTest extends CommandTest {
                         .containsExactlyElementsOf(NAMES.subList(i + 1, NAMES.size()));
             }
         }
+    }
+
+    @Test
+    void anOldLockShowsItsAgeAndLongTimesAreReadable() throws Exception {
+        Instant since = Instant.now().minus(Duration.ofMinutes(125)).truncatedTo(ChronoUnit.SECONDS);
+        try (LockClient client = LockClient.connect(store());
+                Connection connection = DriverManager.getConnection(store());
+                Statement sql = connection.createStatement()) {
+            client.lock("stuck").withLease(Duration.ofMinutes(30)).acquire().detach();
+            client.lock("unknown").withLease(Duration.ofMinutes(9)).acquire().detach();
+            assertThat(client.once("x", Duration.ofDays(3)).run(lease -> {})).isEqualTo(Outcome.RAN);
+            sql.execute("UPDATE mortise_lock SET token = " + since.toEpochMilli() * 1000 + " WHERE name = 'stuck'");
+            sql.execute("UPDATE mortise_lock SET token = token + 3600000000 WHERE name = 'unknown'");
+        }
+        assertThat(shell("C", "list").lines())
+                .satisfiesExactly(
+                        row -> assertThat(row).matches(" *TOKEN +REMAINING +AGE +OWNER +STATE +NAME"),
+                        row -> assertThat(row).matches(" *\\d+ +2\\dm\\d+s +2h\\dm .* stuck"),
+                        row -> assertThat(row).matches(" *\\d+ +\\d{3}\\.\\ds +- .* unknown"),
+                        row -> assertThat(row).matches(" *\\d+ +2d23h +[\\d.]+s .* x#once"));
+        assertThat(shell("C", "status stuck")).containsPattern("; it has been held for 2h\\dm\n");
+        assertThat(shell("C", "status unknown")).doesNotContain("it has been");
+        assertThat(shell("C", "list --json stuck")).contains("\"since\":\"" + since + "\"");
+        assertThat(shell("C", "status --json unknown"))
+                .contains("remainingMillis")
+                .doesNotContain("since");
     }
 
     @Test

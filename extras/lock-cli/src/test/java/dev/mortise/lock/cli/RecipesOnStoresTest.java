@@ -9,42 +9,24 @@ import dev.mortise.lock.LockClient;
 import dev.mortise.lock.Outcome;
 import dev.mortise.lock.Reservation;
 import dev.mortise.lock.Thorough;
-import dev.mortise.lock.etcd.EtcdServer;
-import dev.mortise.lock.jdbc.MariaDbServer;
-import dev.mortise.lock.jdbc.PostgresServer;
-import dev.mortise.lock.mongodb.MongoServer;
-import dev.mortise.lock.redis.RedisServer;
-import dev.mortise.lock.redlock.RedlockLocks;
-import dev.mortise.lock.zookeeper.ZooKeeperServer;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.Deque;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.CyclicBarrier;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.IntFunction;
-import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestFactory;
-import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.params.AfterParameterizedClassInvocation;
-import org.junit.jupiter.params.BeforeParameterizedClassInvocation;
-import org.junit.jupiter.params.Parameter;
 import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -65,62 +47,8 @@ import org.junit.jupiter.params.provider.ValueSource;
             "sqlite",
             "mongodb"
         })
-class RecipesOnStoresTest {
+class RecipesOnStoresTest extends EachStore {
     private static final Duration LONG = Duration.ofMinutes(2);
-    private static final Deque<AutoCloseable> SERVERS = new ArrayDeque<>();
-    private static String uri = "";
-
-    @Parameter
-    String kind;
-
-    private final ExecutorService threads = Executors.newCachedThreadPool();
-    private final LockClient one = connect();
-    private final LockClient two = connect();
-
-    private static <T extends AutoCloseable> T own(T server) {
-        SERVERS.push(server);
-        return server;
-    }
-
-    @BeforeParameterizedClassInvocation
-    static void start(String kind, @TempDir Path folder) {
-        uri = switch (kind) {
-            case "mongodb" -> own(MongoServer.primary()).uri();
-            case "redis" -> "redis://127.0.0.1:" + own(new RedisServer()).port();
-            case "etcd" -> "etcd://127.0.0.1:" + own(new EtcdServer()).port();
-            case "zookeeper" -> "zookeeper://" + own(new ZooKeeperServer()).connectString();
-            case "postgresql", "postgresql-table" ->
-                own(new PostgresServer()).url() + (kind.endsWith("table") ? "?strategy=table" : "");
-            case "mariadb" -> own(new MariaDbServer()).url("test");
-            case "h2" -> "jdbc:h2:file:" + folder.resolve("h2");
-            case "sqlite" -> "jdbc:sqlite:" + folder.resolve("locks.db");
-            default ->
-                Stream.generate(() -> "127.0.0.1:" + own(new RedisServer()).port())
-                        .limit(3)
-                        .collect(Collectors.joining(",", "redlock://", ""));
-        };
-        if (kind.equals("redlock")) {
-            RedlockLocks.initialise(uri, Map.of());
-        }
-    }
-
-    @AfterParameterizedClassInvocation(injectArguments = false)
-    static void stop() throws Exception {
-        while (!SERVERS.isEmpty()) {
-            SERVERS.pop().close();
-        }
-    }
-
-    private static LockClient connect() {
-        return LockClient.connect(uri, uri.matches("jdbc:(postgresql|mariadb):.*") ? Map.of("user", "test") : Map.of());
-    }
-
-    @AfterEach
-    void close() {
-        threads.shutdownNow();
-        one.close();
-        two.close();
-    }
 
     private <T> List<T> inParallel(int count, IntFunction<Callable<T>> task) throws Exception {
         List<T> results = new ArrayList<>();
@@ -201,7 +129,7 @@ class RecipesOnStoresTest {
         String paid = one.lock("paid").tryReserve(time).orElseThrow().id();
         assertThat(two.reservation(paid).complete(leases -> {
                     assertThat(one.once("forgotten", time).run(lease -> {})).isEqualTo(Outcome.RAN);
-                    try (LockClient leaving = connect()) {
+                    try (LockClient leaving = connect(Map.of())) {
                         Reservation abandoned =
                                 leaving.lock("abandoned").tryReserve(time).orElseThrow();
                         assertThatThrownBy(() -> abandoned.complete(inside -> {

@@ -51,7 +51,7 @@ final class InnoDbBatches implements BatchStatements {
             ON DUPLICATE KEY UPDATE owner = NULL RETURNING name""";
 
     private static final String LOOK_UP = """
-            SELECT l.format, l.strategy, l.owner, l.token, l.lease_ms, l.until_ms - {now} AS rest, l.name
+            SELECT l.format, l.strategy, l.owner, l.token, l.lease_ms, l.until_ms - {now} AS rest, l.until_ms, l.name
             FROM {requested} STRAIGHT_JOIN {rows} ON l.name = {askedName}""";
 
     private final boolean mysql;
@@ -117,7 +117,7 @@ final class InnoDbBatches implements BatchStatements {
 
     @Override
     public List<Map.Entry<String, Row>> lookUp(PreparedConnection db, List<Entry> claims) throws SQLException {
-        return db.query(lookUp, row -> Map.entry(row.getString(7), new Row(row)), json(claims));
+        return db.query(lookUp, row -> Map.entry(row.getString(8), new Row(row)), json(claims));
     }
 
     private static String json(List<Entry> claims) {

@@ -43,7 +43,7 @@ final class PostgresBatches implements BatchStatements {
 
     private static final String LOOK_UP = """
             SELECT m.* FROM unnest(?::text[]) AS q(name),
-            LATERAL (SELECT l.format, l.strategy, l.owner, l.token, l.lease_ms, l.until_ms - ({now}), l.name
+            LATERAL (SELECT l.format, l.strategy, l.owner, l.token, l.lease_ms, l.until_ms - ({now}), l.until_ms, l.name
                      FROM {table} l WHERE l.name = q.name LIMIT 1) m""";
 
     private final String acquire;
@@ -73,7 +73,7 @@ final class PostgresBatches implements BatchStatements {
 
     @Override
     public List<Map.Entry<String, Row>> lookUp(PreparedConnection db, List<Entry> claims) throws SQLException {
-        return db.query(lookUp, row -> Map.entry(row.getString(7), new Row(row)), names(claims));
+        return db.query(lookUp, row -> Map.entry(row.getString(8), new Row(row)), names(claims));
     }
 
     private static Object names(List<Entry> claims) {

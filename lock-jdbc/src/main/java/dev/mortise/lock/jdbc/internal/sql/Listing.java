@@ -82,11 +82,11 @@ public record Listing(Pages pages, String now, @Nullable String toBytes, UnaryOp
     }
 
     private static TableConnections.Work<List<Map.Entry<String, Holder>>> read(Query query) {
-        return (db, since) -> db.query(query, row -> Map.entry(row.getString(7), new Row(row).holder()));
+        return (db, since) -> db.query(query, row -> Map.entry(row.getString(8), new Row(row).holder()));
     }
 
     private Query held(@Nullable String from, @Nullable String to, String start, String end) {
-        String columns = "format, strategy, owner, token, lease_ms, until_ms - " + now + " AS rest, name";
+        String columns = "format, strategy, owner, token, lease_ms, until_ms - " + now + " AS rest, until_ms, name";
         String live = "owner IS NOT NULL AND " + StoredLayout.isLockRow("") + " AND until_ms > " + now;
         Query query = toBytes == null
                 ? pages.select(columns, from, to, live)

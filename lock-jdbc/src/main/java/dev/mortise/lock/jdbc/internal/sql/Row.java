@@ -1,6 +1,7 @@
 package dev.mortise.lock.jdbc.internal.sql;
 
 import dev.mortise.lock.LockStoreException;
+import dev.mortise.lock.internal.call.ClockTokens;
 import dev.mortise.lock.spi.Holder;
 import java.sql.ResultSet;
 import java.sql.SQLException;
@@ -18,6 +19,7 @@ public final class Row {
     public final long leaseMillis;
 
     public final long remaining;
+    private final long untilMillis;
 
     public Row(ResultSet row) throws SQLException {
         format = row.getInt(1);
@@ -26,6 +28,7 @@ public final class Row {
         token = row.getLong(4);
         leaseMillis = row.getLong(5);
         remaining = row.getLong(6);
+        untilMillis = row.getLong(7);
     }
 
     public boolean live() {
@@ -34,11 +37,12 @@ public final class Row {
 
     /** The holder of a row that the database found live. */
     public Holder holder() {
-        return Holder.of(
+        Holder holder = Holder.of(
                 String.valueOf(owner),
                 token,
                 Duration.ofMillis(Math.max(0, remaining)),
                 Duration.ofMillis(leaseMillis));
+        return ClockTokens.dated(holder, untilMillis - remaining);
     }
 
     public boolean hasKnownFormat() {

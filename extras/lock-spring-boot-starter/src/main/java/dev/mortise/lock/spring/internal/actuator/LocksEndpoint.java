@@ -73,11 +73,13 @@ public final class LocksEndpoint {
 
     private static Map<String, Object> describe(Map.Entry<String, Holder> lock) {
         Holder holder = lock.getValue();
-        return new TreeMap<>(Map.of(
+        Map<String, Object> fields = new TreeMap<>(Map.of(
                 "name", lock.getKey(),
                 "state", holder.state().name().toLowerCase(Locale.ROOT),
                 "label", holder.label(),
                 "token", Long.toString(holder.token()),
                 "remainingMillis", holder.rest().toMillis()));
+        holder.since().ifPresent(since -> fields.put("since", since.toString()));
+        return fields;
     }
 }
