@@ -44,7 +44,10 @@ class CachedDuplicateTest extends Fixture {
     static class AsksAnArgument {
         @Locked(name = "a", key = "#id", onceFor = "1h", fenced = true)
         @Transactional
-        @CachePut(cacheNames = "receipts", unless = "#id == null", condition = "#id != null")
+        @CachePut(
+                cacheNames = "receipts",
+                unless = "#id == 0 and #result == null",
+                condition = "#id > 0 or #result != null")
         public Optional<String> pay(Integer id) {
             return Optional.of("paid");
         }
@@ -53,14 +56,14 @@ class CachedDuplicateTest extends Fixture {
     static class Correct {
         @Locked(name = "a", key = "#id", onceFor = "1h", fenced = true)
         @Transactional
-        @CachePut(cacheNames = "receipts", unless = "#result == null || #id < 0")
+        @CachePut(cacheNames = "receipts", unless = "#id < 0 || #result == null")
         public Optional<String> pay(int id) {
             return Optional.of("paid");
         }
 
         @Locked(name = "b", key = "#id", onceFor = "1h", fenced = true)
         @Transactional
-        @CachePut(cacheNames = "receipts", condition = "#result != null")
+        @CachePut(cacheNames = "receipts", condition = "#id > 0 and #result != null and #id < 9")
         @CacheEvict("balances")
         public Optional<String> withCondition(int id) {
             return Optional.of("paid");

@@ -10,6 +10,10 @@ import org.springframework.cache.interceptor.CachePutOperation;
 import org.springframework.cache.interceptor.CacheableOperation;
 import org.springframework.expression.EvaluationException;
 import org.springframework.expression.ExpressionException;
+import org.springframework.expression.spel.ExpressionState;
+import org.springframework.expression.spel.SpelNode;
+import org.springframework.expression.spel.ast.OpAnd;
+import org.springframework.expression.spel.ast.OpOr;
 import org.springframework.expression.spel.standard.SpelExpressionParser;
 import org.springframework.expression.spel.support.StandardEvaluationContext;
 
@@ -17,7 +21,7 @@ import org.springframework.expression.spel.support.StandardEvaluationContext;
 final class CachedDuplicates {
     static final String PROBLEM =
             "its cache would store the empty result of a duplicate, so that a reader finds nothing;"
-                    + " add unless = \"#result == null\" to its @CachePut or @Cacheable";
+                    + " add unless = \"#result == null\" to its @CachePut or @Cacheable, and remove any sync = true";
 
     private CachedDuplicates() {}
 
@@ -41,6 +45,21 @@ final class CachedDuplicates {
 
     /** Whether an empty result alone gives the condition this value. Spring unwraps an {@code Optional} or a {@code Mono}. */
     private static boolean gives(boolean value, @Nullable String condition) {
+        try {
+            return condition != null
+                    && !condition.isBlank()
+                    && gives(
+                            value,
+                            new SpelExpressionParser().parseRaw(condition).getAST());
+        } catch (ExpressionException e) {
+            return false;
+        }
+    }
+
+    private static boolean gives(boolean value, SpelNode condition) {
+        if (value ? condition instanceof OpOr : condition instanceof OpAnd) {
+            return gives(value, condition.getChild(0)) || gives(value, condition.getChild(1));
+        }
         StandardEvaluationContext onlyResult = new StandardEvaluationContext() {
             @Override
             public @Nullable Object lookupVariable(String name) {
@@ -51,12 +70,7 @@ final class CachedDuplicates {
             }
         };
         try {
-            return condition != null
-                    && !condition.isBlank()
-                    && Boolean.valueOf(value)
-                            .equals(new SpelExpressionParser()
-                                    .parseRaw(condition)
-                                    .getValue(onlyResult, Boolean.class));
+            return Boolean.valueOf(value).equals(condition.getValue(new ExpressionState(onlyResult)));
         } catch (ExpressionException e) {
             return false;
         }
