@@ -4,6 +4,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import org.springframework.core.Ordered;
+import org.springframework.core.PriorityOrdered;
 import org.springframework.core.annotation.OrderUtils;
 import org.springframework.transaction.TransactionException;
 import org.springframework.transaction.reactive.TransactionContext;
@@ -14,12 +15,26 @@ import reactor.core.publisher.Mono;
  * Makes each failure of a callback before the commit roll back. Spring omits the rollback after a checked exception or a
  * {@link TransactionException}, and its clean-up then commits the work.
  */
-record RollingBackCallback(TransactionSynchronization callback) implements TransactionSynchronization, Ordered {
+sealed class RollingBackCallback implements TransactionSynchronization, Ordered {
+    private static final class WithPriority extends RollingBackCallback implements PriorityOrdered {
+        WithPriority(TransactionSynchronization callback) {
+            super(callback);
+        }
+    }
+
+    private final TransactionSynchronization callback;
+
+    private RollingBackCallback(TransactionSynchronization callback) {
+        this.callback = callback;
+    }
+
     static void wrapAllIn(TransactionContext transaction) {
         Set<TransactionSynchronization> callbacks = Objects.requireNonNull(transaction.getSynchronizations());
         synchronized (callbacks) {
-            List<RollingBackCallback> wrapped =
-                    callbacks.stream().map(RollingBackCallback::new).toList();
+            List<RollingBackCallback> wrapped = callbacks.stream()
+                    .map(each ->
+                            each instanceof PriorityOrdered ? new WithPriority(each) : new RollingBackCallback(each))
+                    .toList();
             callbacks.clear();
             callbacks.addAll(wrapped);
         }
