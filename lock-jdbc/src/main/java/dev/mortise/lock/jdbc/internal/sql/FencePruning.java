@@ -1,5 +1,6 @@
 package dev.mortise.lock.jdbc.internal.sql;
 
+import dev.mortise.lock.internal.call.FenceErrors;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -100,7 +101,15 @@ public final class FencePruning {
         String after = " "; // It sorts before every encoded name.
         while (!Thread.currentThread().isInterrupted()
                 && database.query(pageEnd, after).getFirst()[0] instanceof String last) {
-            deleted += prunePage(after, last, latestEnd);
+            try {
+                deleted += prunePage(after, last, latestEnd);
+            } catch (SQLException e) {
+                // Above READ COMMITTED, a delivery or another pass can have changed a row. The next pass has the page
+                // again.
+                if (!FenceErrors.isConflict(String.valueOf(e.getSQLState()), e.getErrorCode())) {
+                    throw e;
+                }
+            }
             after = last;
         }
         return deleted;
