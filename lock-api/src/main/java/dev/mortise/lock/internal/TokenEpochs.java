@@ -1,5 +1,8 @@
 package dev.mortise.lock.internal;
 
+import java.time.Duration;
+import java.time.Instant;
+
 /**
  * The option {@code token-epoch} fills the top bits of each token, so that every token of a later epoch is larger than
  * every token of an earlier one, whichever store issued it.
@@ -36,6 +39,12 @@ public final class TokenEpochs {
                 + cause(token, newest);
     }
 
+    /** Redlock's tokens are a day ahead of those from a clock, which has 4,000 of them in a millisecond. */
+    private static boolean isAheadOfClock(long token) {
+        return withoutEpoch(token) / 4000
+                > Instant.now().plus(Duration.ofHours(1)).toEpochMilli();
+    }
+
     private static String cause(long token, long newest) {
         int epoch = epochOf(newest);
         if (epochOf(token) < epoch) {
@@ -43,7 +52,7 @@ public final class TokenEpochs {
                     + ": this lease is from an earlier store, or its client lacks that option";
         }
         // One store's tokens do not grow a thousandfold while a holder is late.
-        return withoutEpoch(newest) / 1000 > withoutEpoch(token)
+        return withoutEpoch(newest) / 1000 > withoutEpoch(token) || (isAheadOfClock(newest) && !isAheadOfClock(token))
                 ? "the two are so far apart that the locks have probably moved to another store, or the store lost its data;"
                         + " if so, stop the old clients, and set token-epoch=" + (epoch + 1)
                         + " in the new ones (docs/operation.md)"
