@@ -18,6 +18,7 @@ faults  dnsmasq       dnsmasq-base
 faults  chromium      chromium
 faults  faketime      faketime
 faults  git           git
+faults  curl          curl
 faults  cc            gcc
 faults  cc            libc6-dev
 '

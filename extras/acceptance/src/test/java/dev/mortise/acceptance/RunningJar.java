@@ -60,6 +60,14 @@ final class RunningJar implements AutoCloseable {
         return socket;
     }
 
+    int port() {
+        return port;
+    }
+
+    long pid() {
+        return process.pid();
+    }
+
     void signal(String name) {
         process.signal(name);
     }
