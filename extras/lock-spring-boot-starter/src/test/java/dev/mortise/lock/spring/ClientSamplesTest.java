@@ -13,7 +13,7 @@ import org.springframework.context.support.GenericApplicationContext;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.transaction.annotation.Transactional;
 
-/** The samples of "The client in a bean" in {@code docs/spring/README.md}. */
+/** The samples of {@code docs/spring/client.md}. */
 class ClientSamplesTest extends Applications {
     static class Ledger {
         private final JdbcTemplate jdbc;
