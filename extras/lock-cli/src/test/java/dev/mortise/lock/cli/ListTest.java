@@ -89,8 +89,14 @@ class ListTest extends CommandTest {
         try (LockClient client = LockClient.connect(store());
                 Connection connection = DriverManager.getConnection(store());
                 Statement sql = connection.createStatement()) {
-            client.lock("stuck").withLease(Duration.ofMinutes(30)).acquire().detach();
-            client.lock("unknown").withLease(Duration.ofMinutes(9)).acquire().detach();
+            var _ = client.lock("stuck")
+                    .withLease(Duration.ofMinutes(30))
+                    .acquire()
+                    .detach();
+            var _ = client.lock("unknown")
+                    .withLease(Duration.ofMinutes(9))
+                    .acquire()
+                    .detach();
             assertThat(client.once("x", Duration.ofDays(3)).run(lease -> {})).isEqualTo(Outcome.RAN);
             sql.execute("UPDATE mortise_lock SET token = " + since.toEpochMilli() * 1000 + " WHERE name = 'stuck'");
             sql.execute("UPDATE mortise_lock SET token = token + 3600000000 WHERE name = 'unknown'");

@@ -99,8 +99,11 @@ public final class FencePruning {
                 product.equals("H2") ? "FETCH FIRST " + PAGE_ROWS + " ROWS ONLY" : "LIMIT " + PAGE_ROWS);
         long deleted = 0;
         String after = " "; // It sorts before every encoded name.
-        while (!Thread.currentThread().isInterrupted()
-                && database.query(pageEnd, after).getFirst()[0] instanceof String last) {
+        while (!Thread.currentThread().isInterrupted()) {
+            String last = database.query(pageEnd, after).getFirst()[0];
+            if (last == null) {
+                break;
+            }
             try {
                 deleted += prunePage(after, last, latestEnd);
             } catch (SQLException e) {
