@@ -32,11 +32,11 @@ class StuckLockTest {
     @Timeout(900)
     static void build() throws Exception {
         jar = Shop.build(folder, "jdbc");
-        shell("mortise --version");
+        shell("./mortise --version");
     }
 
     private static String shell(String script) throws Exception {
-        return PrivateMaven.exec(folder, "sh", "-c", "PATH=$0:$PATH\n" + script, PrivateMaven.ROOT.toString());
+        return PrivateMaven.exec(folder, "sh", "-c", "cd \"$0\"\n" + script, PrivateMaven.ROOT.toString());
     }
 
     /** Only PostgreSQL lets the application's own role do this. */
