@@ -1,6 +1,6 @@
 -- Mortise's tables for MariaDB 10.6 or later, format 1. Mortise creates mortise_lock from this file on first use. Run the
 -- file yourself (mariadb app < mariadb.sql) if the application may not create tables, or if you use the other two. A client
--- needs SELECT, INSERT and UPDATE on the tables, and DELETE to prune mortise_lock:
+-- needs SELECT, INSERT and UPDATE on the tables, and DELETE to prune mortise_lock and mortise_fence:
 --   GRANT SELECT, INSERT, UPDATE, DELETE ON app.mortise_lock TO 'some_user'@'%';
 --
 -- Names are stored as printable ASCII. A space, a percent sign and every other UTF-8 byte are written as %XX.

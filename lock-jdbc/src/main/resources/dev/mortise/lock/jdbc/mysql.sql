@@ -1,6 +1,6 @@
 -- The tables of Mortise in a MySQL database, format 1. They are the same as in mariadb.sql, which describes the columns.
 -- Mortise creates mortise_lock on first use, unless create-table is false. Create the other two yourself if you use them.
--- A client needs SELECT, INSERT and UPDATE on each, and DELETE to prune mortise_lock.
+-- A client needs SELECT, INSERT and UPDATE on each, and DELETE to prune mortise_lock and mortise_fence.
 
 CREATE TABLE IF NOT EXISTS mortise_lock (
     name varchar(1536) CHARACTER SET ascii COLLATE ascii_bin NOT NULL PRIMARY KEY,

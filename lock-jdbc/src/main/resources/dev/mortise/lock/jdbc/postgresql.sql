@@ -1,8 +1,7 @@
 -- Mortise's tables for PostgreSQL 14 or later, format 1. Mortise creates mortise_lock from this file on first use. Run the
 -- file yourself (psql -f postgresql.sql) if the application may not create tables, or if you use mortise_fence. A client
--- needs USAGE on the schema, and SELECT, INSERT and UPDATE on the tables, and DELETE to prune mortise_lock:
---   GRANT SELECT, INSERT, UPDATE ON mortise_lock, mortise_fence TO some_role;
---   GRANT DELETE ON mortise_lock TO some_role;
+-- needs USAGE on the schema, and SELECT, INSERT and UPDATE on the tables, and DELETE to prune them:
+--   GRANT SELECT, INSERT, UPDATE, DELETE ON mortise_lock, mortise_fence TO some_role;
 --
 -- Names are stored as printable ASCII. A space, a percent sign and every other UTF-8 byte are written as %XX.
 -- Names are compared byte by byte, whatever the database's collation.
