@@ -160,7 +160,8 @@ class ReactiveBootLinesTest {
 
     @Test
     void itRunsAsItWasBuilt() {
-        assertThat(application.log()).contains("(v" + line.boot() + ")", "Netty started");
+        // The port opens before Boot logs that.
+        await().untilAsserted(() -> assertThat(application.log()).contains("(v" + line.boot() + ")", "Netty started"));
         assertThat(application.log().contains("AOT-processed")).isEqualTo(line.isAot());
     }
 
