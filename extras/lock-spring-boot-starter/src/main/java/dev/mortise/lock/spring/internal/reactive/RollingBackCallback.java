@@ -3,6 +3,7 @@ package dev.mortise.lock.spring.internal.reactive;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
+import java.util.function.UnaryOperator;
 import org.springframework.core.Ordered;
 import org.springframework.core.PriorityOrdered;
 import org.springframework.core.annotation.OrderUtils;
@@ -17,31 +18,45 @@ import reactor.core.publisher.Mono;
  */
 sealed class RollingBackCallback implements TransactionSynchronization, Ordered {
     private static final class WithPriority extends RollingBackCallback implements PriorityOrdered {
-        WithPriority(TransactionSynchronization callback) {
-            super(callback);
+        WithPriority(TransactionSynchronization callback, Set<TransactionSynchronization> registered) {
+            super(callback, registered);
         }
     }
 
     private final TransactionSynchronization callback;
+    private final Set<TransactionSynchronization> registered;
 
-    private RollingBackCallback(TransactionSynchronization callback) {
+    private RollingBackCallback(TransactionSynchronization callback, Set<TransactionSynchronization> registered) {
         this.callback = callback;
+        this.registered = registered;
     }
 
     static void wrapAllIn(TransactionContext transaction) {
-        Set<TransactionSynchronization> callbacks = Objects.requireNonNull(transaction.getSynchronizations());
+        Set<TransactionSynchronization> all = Objects.requireNonNull(transaction.getSynchronizations());
+        replaceAll(
+                all,
+                each -> each instanceof PriorityOrdered
+                        ? new WithPriority(each, all)
+                        : new RollingBackCallback(each, all));
+    }
+
+    private static void replaceAll(
+            Set<TransactionSynchronization> callbacks, UnaryOperator<TransactionSynchronization> replacement) {
         synchronized (callbacks) {
-            List<RollingBackCallback> wrapped = callbacks.stream()
-                    .map(each ->
-                            each instanceof PriorityOrdered ? new WithPriority(each) : new RollingBackCallback(each))
-                    .toList();
+            List<TransactionSynchronization> replaced =
+                    callbacks.stream().map(replacement).toList();
             callbacks.clear();
-            callbacks.addAll(wrapped);
+            callbacks.addAll(replaced);
         }
     }
 
     @Override
     public Mono<Void> beforeCommit(boolean readOnly) {
+        // Spring has copied the set by now. With the originals back in it, one that is registered again is still there
+        // once.
+        if (registered.contains(this)) {
+            replaceAll(registered, each -> each instanceof RollingBackCallback wrapper ? wrapper.callback : each);
+        }
         return Mono.defer(() -> callback.beforeCommit(readOnly))
                 .onErrorMap(e -> e instanceof TransactionException || !(e instanceof RuntimeException), RollBack::new);
     }
