@@ -1,11 +1,14 @@
 package dev.mortise.lock.spring.internal.reactive;
 
 import dev.mortise.lock.jdbc.internal.sql.FencePruning;
+import io.r2dbc.spi.R2dbcException;
 import io.r2dbc.spi.Row;
 import io.r2dbc.spi.RowMetadata;
+import java.sql.SQLException;
 import java.util.List;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
+import org.springframework.dao.DataAccessException;
 import org.springframework.r2dbc.core.DatabaseClient;
 
 /** Runs JDBC's form of a statement over R2DBC on PostgreSQL, outside any transaction. It blocks. */
@@ -20,9 +23,15 @@ record R2dbcStatements(DatabaseClient database, Runnable beforeStatement) implem
     }
 
     @Override
-    public long update(String sql, Object... parameters) {
-        return Objects.requireNonNull(
-                statement(sql, parameters).fetch().rowsUpdated().block(FencePruning.TIMEOUT));
+    public long update(String sql, Object... parameters) throws SQLException {
+        try {
+            return Objects.requireNonNull(
+                    statement(sql, parameters).fetch().rowsUpdated().block(FencePruning.TIMEOUT));
+        } catch (DataAccessException e) {
+            // The caller knows a conflict by its state.
+            String state = e.getCause() instanceof R2dbcException cause ? cause.getSqlState() : null;
+            throw new SQLException(e.getMessage(), state, e);
+        }
     }
 
     private DatabaseClient.GenericExecuteSpec statement(String sql, Object[] parameters) {
