@@ -40,6 +40,22 @@ sealed class RollingBackCallback implements TransactionSynchronization, Ordered 
                         : new RollingBackCallback(each, all));
     }
 
+    /** Spring keeps a callback once by its identity, so the originals must be back before any can be registered again. */
+    static void unwrapAllIn(TransactionContext transaction) {
+        unwrapAll(Objects.requireNonNull(transaction.getSynchronizations()));
+    }
+
+    private static void unwrapAll(Set<TransactionSynchronization> callbacks) {
+        replaceAll(callbacks, each -> each instanceof RollingBackCallback wrapper ? wrapper.callback : each);
+    }
+
+    /** Spring calls the wrappers from its own copy of the set. Only the first of them is still in the set. */
+    private void unwrapAllOnce() {
+        if (registered.contains(this)) {
+            unwrapAll(registered);
+        }
+    }
+
     private static void replaceAll(
             Set<TransactionSynchronization> callbacks, UnaryOperator<TransactionSynchronization> replacement) {
         synchronized (callbacks) {
@@ -52,11 +68,7 @@ sealed class RollingBackCallback implements TransactionSynchronization, Ordered 
 
     @Override
     public Mono<Void> beforeCommit(boolean readOnly) {
-        // Spring has copied the set by now. With the originals back in it, one that is registered again is still there
-        // once.
-        if (registered.contains(this)) {
-            replaceAll(registered, each -> each instanceof RollingBackCallback wrapper ? wrapper.callback : each);
-        }
+        unwrapAllOnce();
         return Mono.defer(() -> callback.beforeCommit(readOnly))
                 .onErrorMap(e -> e instanceof TransactionException || !(e instanceof RuntimeException), RollBack::new);
     }
@@ -80,6 +92,7 @@ sealed class RollingBackCallback implements TransactionSynchronization, Ordered 
 
     @Override
     public Mono<Void> beforeCompletion() {
+        unwrapAllOnce();
         return callback.beforeCompletion();
     }
 
