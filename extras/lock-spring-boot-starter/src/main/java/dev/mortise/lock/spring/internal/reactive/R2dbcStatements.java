@@ -10,23 +10,24 @@ import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import org.springframework.dao.DataAccessException;
 import org.springframework.r2dbc.core.DatabaseClient;
+import reactor.core.publisher.Mono;
 
 /** Runs JDBC's form of a statement over R2DBC on PostgreSQL, outside any transaction. It blocks. */
 record R2dbcStatements(DatabaseClient database, Runnable beforeStatement) implements FencePruning.Database {
     @Override
-    public List<@Nullable String[]> query(String sql, Object... parameters) {
-        return Objects.requireNonNull(statement(sql, parameters)
-                .map(R2dbcStatements::texts)
-                .all()
-                .collectList()
-                .block(FencePruning.TIMEOUT));
+    public List<@Nullable String[]> query(String sql, Object... parameters) throws SQLException {
+        return await(
+                statement(sql, parameters).map(R2dbcStatements::texts).all().collectList());
     }
 
     @Override
     public long update(String sql, Object... parameters) throws SQLException {
+        return await(statement(sql, parameters).fetch().rowsUpdated());
+    }
+
+    private static <T> T await(Mono<T> result) throws SQLException {
         try {
-            return Objects.requireNonNull(
-                    statement(sql, parameters).fetch().rowsUpdated().block(FencePruning.TIMEOUT));
+            return Objects.requireNonNull(result.block(FencePruning.TIMEOUT));
         } catch (DataAccessException e) {
             // The caller knows a conflict by its state.
             String state = e.getCause() instanceof R2dbcException cause ? cause.getSqlState() : null;
