@@ -35,11 +35,16 @@ public record DoneRecords(DataSource database) implements FencePruner.Table {
         return new JdbcTemplate(database).execute((Connection proxy) -> {
             // The proxy would throw after the transaction's timeout, and Spring would then still commit.
             Connection transaction = DataSourceUtils.getTargetConnection(proxy);
-            if (hasRestarted(transaction, lease)) {
+            boolean isPostgres =
+                    transaction.getMetaData().getDatabaseProductName().equals("PostgreSQL");
+            if (!isPostgres && hasRestarted(transaction, lease)) {
                 throw lostItsWork(method, null);
             }
             try {
                 FENCE.recordDone(transaction, lease.name(), method.interval());
+                if (isPostgres) {
+                    CurrentTransaction.checkLast(() -> refuseIfAborted(method));
+                }
                 return true;
             } catch (SQLException e) {
                 if (!POSTGRES_ABORTED.equals(e.getSQLState())) {
@@ -54,14 +59,26 @@ public record DoneRecords(DataSource database) implements FencePruner.Table {
         });
     }
 
+    /** A callback or an entity's hook can still fail a statement after the record. */
+    private void refuseIfAborted(LockedMethod method) {
+        new JdbcTemplate(database).execute((Connection proxy) -> {
+            try (PreparedStatement probe =
+                    DataSourceUtils.getTargetConnection(proxy).prepareStatement("SELECT 1")) {
+                return probe.execute();
+            } catch (SQLException e) {
+                if (POSTGRES_ABORTED.equals(e.getSQLState())) {
+                    throw lostItsWork(method, e);
+                }
+                throw e;
+            }
+        });
+    }
+
     /**
      * After a deadlock, the other databases roll back and begin a new transaction, which lacks the token. PostgreSQL fails
      * each later statement instead, and under SERIALIZABLE this read would conflict with other events.
      */
     private static boolean hasRestarted(Connection transaction, Lease lease) throws SQLException {
-        if (transaction.getMetaData().getDatabaseProductName().equals("PostgreSQL")) {
-            return false;
-        }
         try (PreparedStatement read = transaction.prepareStatement(FenceStatements.IN_SNAPSHOT)) {
             read.setString(1, StoredLayout.encode(lease.name()));
             try (ResultSet row = read.executeQuery()) {
