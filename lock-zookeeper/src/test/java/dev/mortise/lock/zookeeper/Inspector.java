@@ -1,7 +1,10 @@
 package dev.mortise.lock.zookeeper;
 
+import static org.awaitility.Awaitility.await;
+
 import dev.mortise.lock.spi.Claim;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -87,14 +90,23 @@ final class Inspector {
     }
 
     /**
-     * Ends another client's session, with the same effect as an expiry. This works because servers derive a session's
-     * password from its id alone ({@code ZooKeeperServer.generatePasswd}).
+     * Ends the session that owns a node, with the same effect as an expiry. It tries until the node is gone, because
+     * the session's client may reconnect, and so take it back, before it is closed.
      */
-    static void expire(String hosts, long session) throws IOException, InterruptedException {
-        take(hosts, session).close();
+    static void expireOwner(ZooKeeper inspector, String hosts, String path) {
+        await().atMost(Duration.ofSeconds(60)).pollDelay(Duration.ZERO).until(() -> {
+            Stat stat = inspector.exists(path, false);
+            if (stat != null) {
+                take(hosts, stat.getEphemeralOwner()).close();
+            }
+            return stat == null;
+        });
     }
 
-    /** Takes over another client's session. The server closes that client's connection. */
+    /**
+     * Takes over another client's session. The server closes that client's connection. This works because servers
+     * derive a session's password from its id alone ({@code ZooKeeperServer.generatePasswd}).
+     */
     static ZooKeeper take(String hosts, long session) throws IOException, InterruptedException {
         byte[] password = new byte[16];
         new Random(session ^ 0xB3415C00L).nextBytes(password);

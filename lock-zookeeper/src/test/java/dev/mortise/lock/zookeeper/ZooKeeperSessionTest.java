@@ -360,9 +360,7 @@ class ZooKeeperSessionTest {
         Hold others = b.acquireEventually("d", LEASE);
         for (Hold hold : all) {
             for (String path : nodes(hold.claim)) {
-                if (inspector.exists(path, false) != null) {
-                    Inspector.expire("127.0.0.1:" + server.port(), Inspector.session(inspector, path));
-                }
+                Inspector.expireOwner(inspector, server.connectString(), path);
             }
         }
         List<Hold> next = new ArrayList<>();
@@ -402,7 +400,7 @@ class ZooKeeperSessionTest {
                 lease.onLoss(losses::add);
                 leases.add(lease);
             }
-            Inspector.expire("127.0.0.1:" + server.port(), session("l1"));
+            Inspector.expireOwner(inspector, server.connectString(), node("l1"));
             await().atMost(LONGEST).until(() -> losses.size() == 3);
             assertThat(losses.stream().map(Loss::name)).containsExactlyInAnyOrder("l1", "l2", "l3");
             assertThat(losses.stream().map(Loss::reason)).containsOnly(Loss.Reason.REVOKED);
@@ -411,11 +409,11 @@ class ZooKeeperSessionTest {
         }
     }
 
-    /** Returns the session that owns the only claim of this name. */
-    private static long session(String name) throws Exception {
+    /** Returns the path of the only claim of this name. */
+    private static String node(String name) throws Exception {
         for (String path : Inspector.all(inspector)) {
             if (path.contains(name) && Inspector.session(inspector, path) != 0) {
-                return Inspector.session(inspector, path);
+                return path;
             }
         }
         throw new AssertionError("no claim of " + name);
@@ -427,9 +425,7 @@ class ZooKeeperSessionTest {
         Hold held = b.acquireEventually("a", LEASE);
         Claim claim = Holds.claim("a", LEASE);
         FutureTask<Optional<Hold>> wait = waits(a, claim);
-        Inspector.expire(
-                "127.0.0.1:" + server.port(),
-                Inspector.session(inspector, nodes(claim).get(0)));
+        Inspector.expireOwner(inspector, server.connectString(), nodes(claim).get(0));
         // The waiter must not be granted the lock while the other client holds it.
         assertThat(b.renew(held)).isEqualTo(RenewalResult.LIVE);
         try {
